@@ -129,7 +129,7 @@ const server = rules('src/etcd', serverBasics, {
   'api/service': [
     `consensus/* state/watch config ${tables} ${timing}`,
     'node:crypto',
-    `${metrics} storage/snap`,
+    `${metrics} storage/snap state/store-damage.ts`,
   ],
   'api/top': [
     `${calls} state/mvcc state/auth/key-ranges.ts`,

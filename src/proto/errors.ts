@@ -244,6 +244,9 @@ export class ReplicaError extends StatusError {
   }
 }
 
+/** Among the errors of a member's Status, which any user may read. The finding would name keys. */
+export const damagedMessage = 'etcdserver: this member has found damage in its store';
+
 /** Also among the errors of a member's Status. */
 export function outageMessage(outage: string): string {
   return `etcdserver: this member cannot serve, because ${outage}`;

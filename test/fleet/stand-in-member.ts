@@ -8,6 +8,7 @@ import { ResponseHeader } from '../../src/etcd/api/grpc/response-header.ts';
 import { Drain } from '../../src/etcd/api/service/drain.ts';
 import { FailoverService } from '../../src/etcd/api/service/failover.ts';
 import type { Consensus } from '../../src/etcd/consensus/consensus.ts';
+import { StoreDamage } from '../../src/etcd/state/store-damage.ts';
 import type { Call, RpcStream } from '../../src/etcd/transport/rpc.ts';
 import { EtcdError, StatusError } from '../../src/proto/errors.ts';
 import { methods } from '../../src/proto/generated/descriptors.ts';
@@ -82,6 +83,7 @@ export class StandInMember {
       drain: new Drain(0, systemClock, silentLog),
       currentRevision: () => store.revision,
       storageWarnings: () => [],
+      damage: new StoreDamage(),
       clients: () => noClients,
       stateSummary: () => cluster.summary,
     });

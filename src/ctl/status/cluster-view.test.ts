@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { damagedMessage } from '../../proto/errors.ts';
 import type { StatusResponse } from '../../proto/generated/etcdserverpb.ts';
 import {
   type ClusterView,
@@ -153,5 +154,18 @@ test('under up, no advice is to start, remove, replace or promote a member by ha
       manualAdvice.test(next) ? managedByUpAdvice : next,
     );
     assert.deepEqual(adviceOn({ ...view, isManaged: true }), expected);
+  }
+});
+
+test('a damaged member is to be replaced only while a voter has a sound copy', () => {
+  const damaged = (id: bigint) => member(id, { status: status(id, { errors: [damagedMessage] }) });
+  const advice = (...members: MemberView[]): string =>
+    problemsOf({ clusterId: 9n, members })
+      .map(({ what, next }) => `${what}: ${next}`)
+      .join();
+  assert.match(advice(member(1n), damaged(2n)), /^m2 has found damage.*member remove 2"/);
+  for (const others of [[], [damaged(2n)], [member(2n, { isLearner: true })]]) {
+    assert.match(advice(damaged(1n), ...others), /^m1 has found damage.*restore a backup/);
+    assert.doesNotMatch(advice(damaged(1n), ...others), /remove/);
   }
 });

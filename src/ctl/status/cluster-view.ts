@@ -1,4 +1,5 @@
 /** The cluster state that `etcd-ts status` collects, and its diagnosis. This file does no I/O. */
+import { damagedMessage } from '../../proto/errors.ts';
 import type { StatusResponse } from '../../proto/generated/etcdserverpb.ts';
 import type { ReplicaRecord } from '../../proto/generated/replicapb.ts';
 import { formatId } from '../../proto/ids.ts';
@@ -123,6 +124,25 @@ function noSpace(members: readonly MemberView[]): Finding {
   };
 }
 
+function isDamaged({ status }: MemberView): boolean {
+  return status?.errors.includes(damagedMessage) === true;
+}
+
+function damaged(view: ClusterView, member: MemberView): Finding {
+  const what = `${member.name} has found damage in its store; its log has the finding`;
+  const isSound = (other: MemberView): boolean => !other.isLearner && !isDamaged(other);
+  if (!view.members.some(isSound)) {
+    const next =
+      'no voter has a sound copy: restore a backup, or copy the keys that can still be read ' +
+      'to a new cluster; a call that needs a damaged record names its key';
+    return { what, next };
+  }
+  const next =
+    `once the others are healthy, "etcd-ts ctl member remove ${formatId(member.id)}", ` +
+    'and add it again with an empty data directory; keep the old one';
+  return { what, next: unlessManagedByUp(view, next) };
+}
+
 function memberProblem(view: ClusterView, member: MemberView): Finding[] {
   const { id, name, status, error, endpoint, alarms } = member;
   if (name === '') {
@@ -139,6 +159,7 @@ function memberProblem(view: ClusterView, member: MemberView): Finding[] {
     const next = unlessManagedByUp(view, 'restart it, or check the network connection to it');
     return [{ what: `${name} does not answer at ${endpoint}: ${error}`, next }];
   }
+  if (isDamaged(member)) return [damaged(view, member)];
   if (error !== '' && alarms.length === 0 && leaderOf(view) !== undefined) {
     return [{ what: `${name} does not serve: ${error}`, next: 'check its log' }];
   }

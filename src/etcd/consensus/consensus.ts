@@ -45,7 +45,10 @@ export type Outage = {
 export interface Health {
   /** Undefined while the member can serve. */
   readonly outage: Outage | undefined;
-  /** True during an outage, and once trouble that may become one has lasted an election timeout. */
+  /**
+   * True during an outage, and once trouble that may become one has lasted an election timeout. A
+   * damaged store does not count, because the member still commits and applies entries.
+   */
   readonly isInDoubt: boolean;
   /** True if entries are not being applied, for whatever reason. */
   readonly isStalled: boolean;
@@ -81,7 +84,10 @@ export interface Consensus {
   readonly health: Health;
   /** While this is set, it is thrown at every request that needs the leader or the log. */
   readonly refusal: OutageError | undefined;
-  /** Sets or clears `refusal`. Waiting requests fail too, with a timeout if they may take effect. */
+  /**
+   * Sets or clears `refusal`. Waiting requests fail too, with a timeout if they may take effect,
+   * unless the outage is `Damaged`, in which they still complete.
+   */
   refuse(refusal: OutageError | undefined): void;
   /**
    * Proposes one request and waits until this member applied it.

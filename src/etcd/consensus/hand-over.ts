@@ -7,19 +7,26 @@ type HandOverParts = {
   readonly memberId: bigint;
   readonly raft: Raft;
   readonly machine: { readonly appliedIndex: number };
+  readonly heartbeatMs: number;
   readonly electionTimeoutMs: number;
   readonly log: Log;
 };
 
+/** In election timeouts. The gap between a damaged leader's attempts doubles up to this. */
+const DAMAGE_GAP_MAX = 16;
+
 /**
- * Makes a leader transfer its leadership when it has fallen behind the quorum. Heartbeats do not
- * wait for the disk, so no follower would campaign against it.
+ * Makes a leader transfer its leadership when it has fallen behind the quorum, or has a damaged
+ * store, from which it can send no snapshot. Its heartbeats go on, so no follower would campaign.
  */
 export class HandOver {
   readonly #parts: HandOverParts;
   readonly #health: MemberHealth;
   /** The attempts in this stall. */
   #attempts = 0;
+  /** The attempts because of damage since this member was elected, and the time until the next. */
+  #damageAttempts = 0;
+  #damageGapMs = 0;
 
   constructor(parts: HandOverParts, health: MemberHealth) {
     this.#parts = parts;
@@ -31,10 +38,31 @@ export class HandOver {
    * attempts leave a gap. They take turns, because a voter may decline.
    */
   tick(): void {
-    const { raft, machine, memberId, electionTimeoutMs, log } = this.#parts;
-    const { behindMs } = this.#health;
+    const { behindMs, substitutes } = this.#health;
+    const { raft, heartbeatMs, electionTimeoutMs } = this.#parts;
     if (behindMs === 0) this.#attempts = 0;
-    if (raft.role !== 'leader') return;
+    this.#damageGapMs -= heartbeatMs;
+    if (raft.role !== 'leader') {
+      this.#damageAttempts = 0;
+      // A new leader waits for fresh answers, because the last one may have left in order to stop.
+      this.#damageGapMs = electionTimeoutMs / 2;
+    } else if (substitutes.length > 0) this.#leaveDamaged(substitutes);
+    else this.#leaveStalled(behindMs);
+  }
+
+  /** A substitute has no finding, so damaged members never pass leadership back and forth. */
+  #leaveDamaged(substitutes: readonly bigint[]): void {
+    const { raft, electionTimeoutMs, log } = this.#parts;
+    if (this.#damageGapMs > 0) return;
+    const target = substitutes[this.#damageAttempts % substitutes.length] as bigint;
+    this.#damageAttempts += 1;
+    this.#damageGapMs = Math.min(2 ** this.#damageAttempts, DAMAGE_GAP_MAX) * electionTimeoutMs;
+    log.warn('the store is damaged; transferring leadership', { to: formatId(target) });
+    raft.transferLeader(target);
+  }
+
+  #leaveStalled(behindMs: number): void {
+    const { raft, machine, memberId, electionTimeoutMs, log } = this.#parts;
     if (behindMs < this.#health.patienceMs(1) + 2 * this.#attempts * electionTimeoutMs) return;
     const matchOf = (id: bigint): number => raft.progressOf(id)?.match ?? 0;
     const ahead = raft

@@ -203,7 +203,7 @@ export class ConsensusLoop implements Consensus {
   refuse(refusal: OutageError | undefined): void {
     this.refusal = refusal;
     for (const listener of this.#listeners) listener();
-    if (refusal === undefined) return;
+    if (refusal === undefined || this.health.outage?.cause === 'Damaged') return;
     this.#options.proposals.refuseAll(refusal);
     this.#readIndex.failAll(refusal);
   }
@@ -294,6 +294,16 @@ export class ConsensusLoop implements Consensus {
     decoded?: DecodedRequest,
   ): void {
     this.#assertAccepting(request);
+    this.#enqueue(request, caller, decoded);
+  }
+
+  /** As `propose`, but also during a drain: for the member's own clean-up after its clients. */
+  proposeOwn(request: InternalRaftRequestInit): Promise<Answer> {
+    if (this.#refusing) return Promise.reject(new EtcdError('Stopped'));
+    return callAsPromise(undefined, (caller) => this.#enqueue(request, caller));
+  }
+
+  #enqueue(request: InternalRaftRequestInit, caller: Caller<Answer>, decoded?: DecodedRequest) {
     const requestId = this.#options.proposals.nextRequestId();
     const bytes = decoded ? encodeAnonymous(decoded, requestId) : encodeEntry(request, requestId);
     const { proposals, requestBytesMax } = this.#options;

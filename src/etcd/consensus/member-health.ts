@@ -26,12 +26,15 @@ const STALL_FACTOR = 4;
 
 /**
  * Says whether this member can serve, why not, and since when. It only reads raft and the applied
- * index, and it says nothing about the other members: they may be no better off.
+ * index, and it says nothing about the other members: they may be no better off. A damaged store is
+ * the exception: it fails only some calls, so it is an outage only while another voter serves.
  *
  * All times are counted in ticks, so that a pause of the whole process does not count.
  */
 export class MemberHealth implements Health {
   missedCommits = 0;
+  /** The voters that serve while this member has a finding of damage; `DamageOutage` sets them. */
+  substitutes: readonly bigint[] = [];
   readonly #parts: HealthParts;
   #progress = 0;
   #lastIndex = 0;
@@ -57,12 +60,19 @@ export class MemberHealth implements Health {
   /** Whether the last heartbeat said that the leader has not heard this member for a timeout. */
   #isUnheard = false;
   #unheardMs = 0;
+  #substitutedMs = 0;
 
   constructor(parts: HealthParts) {
     this.#parts = parts;
   }
 
   get outage(): Outage | undefined {
+    const outage = this.#raftOutage;
+    if (outage?.blocksReads === true || this.substitutes.length === 0) return outage;
+    return { cause: 'Damaged', forMs: this.#substitutedMs, blocksReads: true };
+  }
+
+  get #raftOutage(): Outage | undefined {
     const { electionTimeoutMs, requestTimeoutMs } = this.#parts;
     const elections = this.#isVoting ? VOTING_ELECTIONS : OUTAGE_ELECTIONS;
     if (this.#leaderlessMs >= elections * electionTimeoutMs) {
@@ -83,7 +93,7 @@ export class MemberHealth implements Health {
 
   get isInDoubt(): boolean {
     const longestMs = Math.max(this.#leaderlessMs, this.#unheardMs, this.#behindMs);
-    return longestMs >= this.#parts.electionTimeoutMs || this.outage !== undefined;
+    return longestMs >= this.#parts.electionTimeoutMs || this.#raftOutage !== undefined;
   }
 
   get isStalled(): boolean {
@@ -142,6 +152,7 @@ export class MemberHealth implements Health {
     // The leader has waited for one timeout before it says so.
     const unheardMs = Math.max(this.#unheardMs + heartbeatMs, electionTimeoutMs);
     this.#unheardMs = this.#isUnheard ? unheardMs : 0;
+    this.#substitutedMs = this.substitutes.length > 0 ? this.#substitutedMs + heartbeatMs : 0;
     this.#watchEntries();
   }
 

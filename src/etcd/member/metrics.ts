@@ -112,6 +112,7 @@ function sampleServer(
   for (const cause of Object.keys(outageReasons)) {
     server.outageSeconds.set({ cause }, outage?.cause === cause ? outage.forMs / 1_000 : 0);
   }
+  server.storeDamaged.set(state.damage.finding === undefined ? 0 : 1);
   server.proposalsCommitted.set(status.commitIndex);
   server.logLastIndex.set(status.lastIndex);
   server.logLastTerm.set(status.lastTerm);

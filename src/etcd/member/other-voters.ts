@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Consensus } from '../consensus/consensus.ts';
-import { fetchServing, type ServingAnswer } from '../consensus/peer/peer-client.ts';
+import { confirmsRead, fetchServing, type ServingAnswer } from '../consensus/peer/peer-client.ts';
 import type { PeerDialer } from '../consensus/peer/peer-dialer.ts';
 import type { Member } from '../state/membership/member.ts';
 import type { MemberSecurity } from './security.ts';
@@ -49,6 +49,31 @@ export class OtherVoters {
     return voters.every(({ id }) => answers.some((answer) => answer?.memberId === id));
   };
 
+  readonly ids = (): readonly bigint[] => this.#voters().map(({ id }) => id);
+
+  /**
+   * Whether this voter can take a damaged member's place. A voter that does not know the question
+   * has no finding either, and only has to confirm a read. Leadership moves over the peer ports.
+   */
+  readonly serves = async (id: bigint): Promise<boolean> => {
+    const { consensus, dialer, clock, config } = this.#parts;
+    const { clusterId } = consensus;
+    const servesAt = async (url: string): Promise<void> => {
+      const signal = clock.timeout(2 * config.electionTimeoutMs);
+      const answer = await fetchServing(url, signal, dialer);
+      const isServing =
+        typeof answer === 'string'
+          ? answer === 'unknown' && (await confirmsRead(url, clusterId, signal, dialer))
+          : answer.isServing && answer.memberId === id && answer.clusterId === clusterId;
+      if (!isServing) throw new Error('the member does not serve');
+    };
+    const urls = this.#voters().find((voter) => voter.id === id)?.peerUrls ?? [];
+    return await Promise.any(urls.map(servesAt)).then(
+      () => true,
+      () => false,
+    );
+  };
+
   close(): void {
     this.#toClientPorts?.close();
   }
@@ -64,6 +89,7 @@ export class OtherVoters {
     const signal = clock.timeout(2 * config.electionTimeoutMs);
     try {
       const answer = await fetchServing(url, signal, dialerOf());
+      if (typeof answer === 'string') return undefined;
       const isOther = answer.memberId !== consensus.memberId;
       return isOther && answer.clusterId === consensus.clusterId ? answer : undefined;
     } catch {

@@ -31,6 +31,7 @@ import type { StartupGate } from './startup-gate.ts';
 /** The running member as its peer port sees it. Its fields are read only once the port listens. */
 interface PortOwner {
   readonly gate: StartupGate;
+  readonly isUnfit: boolean;
   readonly version: VersionSource;
   readonly replicatedLog: ReplicatedLog;
   readonly services: Pick<RpcServices, 'cluster' | 'lease' | 'outageDrain'>;
@@ -163,6 +164,10 @@ class MemberPeerHandlers implements PeerHandlers {
   async downgradeEnabled(): Promise<boolean> {
     await this.#loop.readBarrier();
     return this.#state.current.membership.downgrade.enabled;
+  }
+
+  isUnfit(): boolean {
+    return this.#owner.isUnfit;
   }
 
   servingJson(): Promise<string> | undefined {

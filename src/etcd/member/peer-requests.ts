@@ -5,6 +5,7 @@ import { type Config, requestTimeoutMs } from '../config/config.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import { LeaderUrls } from '../consensus/peer/leader-urls.ts';
 import {
+  fetchServing,
   leaseTimeToLiveOnLeader,
   promoteOnLeader,
   renewLeaseOnLeader,
@@ -15,7 +16,7 @@ import type { Member } from '../state/membership/member.ts';
 
 /** What services ask of other members. */
 export type PeerRequests = Pick<LeaseServiceOptions, 'renewAtLeader' | 'timeToLiveAtLeader'> &
-  Pick<ClusterServiceOptions, 'promoteAtLeader' | 'connectedForMs'>;
+  Pick<ClusterServiceOptions, 'promoteAtLeader' | 'connectedForMs' | 'isUnfit'>;
 
 type PeerRequestParts = {
   readonly config: Config;
@@ -38,6 +39,12 @@ export function peerRequests(parts: PeerRequestParts): PeerRequests {
     connectedForMs: (id) => {
       const sinceMs = peers.activeSinceMs(id);
       return sinceMs === undefined ? undefined : clock.monotonicMs() - sinceMs;
+    },
+    // The wait is short, because a silent learner is promoted all the same, as in etcd.
+    isUnfit: async ({ peerUrls }) => {
+      const signal = clock.timeout(config.electionTimeoutMs / 2);
+      const answers = peerUrls.map((url) => fetchServing(url, signal, dialer).catch(() => {}));
+      return (await Promise.all(answers)).includes('unfit');
     },
     renewAtLeader: (id, signal) =>
       leader.ask(patienceMs, signal, (url, bounded) =>

@@ -253,6 +253,7 @@ function healthSource(parts: MemberPortsParts): HealthSource {
       const outage = parts.services.outageDrain?.outage;
       return outage?.blocksReads === true ? outageReasons[outage.cause] : undefined;
     },
+    isSubstituted: () => consensus.health.outage?.cause === 'Damaged',
     appliedIndex: () => consensus.status().appliedIndex,
     hasLeader: () => consensus.status().leader !== 0n,
     alarms: () =>

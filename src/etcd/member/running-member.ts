@@ -136,6 +136,7 @@ export class RunningMember implements Participant {
       dialer: opened.security.dialer,
       clientPortDialer: opened.security.clientPortDialer,
       members: () => replicatedLog.members(),
+      isUnfit: () => this.isUnfit,
       version: this.version,
       compactionDone: (revision) => replicatedLog.compactionDone(revision),
       origin: () => this.#origin,
@@ -161,6 +162,11 @@ export class RunningMember implements Participant {
 
   get isStopping(): boolean {
     return this.#stopping !== undefined;
+  }
+
+  /** Other members must not send their clients or their leadership here. */
+  get isUnfit(): boolean {
+    return this.isStopping || this.#opened.state.damage.finding !== undefined;
   }
 
   async #run(): Promise<void> {
@@ -229,6 +235,8 @@ export class RunningMember implements Participant {
     try {
       await publish(this);
       if (this.#rootPassword) await applyRootPassword(this, this.#opened, this.#rootPassword);
+      // A drain would refuse the two steps above, and the member would never report its finding.
+      if (!this.isStopping) this.services.damageOutage.start();
       const { state } = this.#opened;
       // A member that was restarted in mid-load answers its probes, but is not ready.
       const { loading } = state;
@@ -269,7 +277,9 @@ export class RunningMember implements Participant {
     this.#quotaReloader?.stop();
     if (this.#volume !== undefined) await this.#volume.stop();
     await storage.stop();
+    this.services.damageOutage.stop();
     this.services.outageDrain?.stop();
+    this.services.otherVoters.close();
     this.services.abandonedKeys?.stop();
     this.#hub.notifyLastProgress();
     await this.#ports?.stop();

@@ -15,6 +15,7 @@ import { AuthService } from '../api/service/auth.ts';
 import { ClusterService } from '../api/service/cluster.ts';
 import { ConnectedClients } from '../api/service/connected-clients.ts';
 import { CostlyWrites } from '../api/service/costly-writes.ts';
+import { DamageOutage } from '../api/service/damage-outage.ts';
 import { DowngradeService } from '../api/service/downgrade.ts';
 import { Drain } from '../api/service/drain.ts';
 import { FailoverService } from '../api/service/failover.ts';
@@ -33,6 +34,7 @@ import type { Contention } from '../api/top/contention.ts';
 import { TopService } from '../api/top/top.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
 import type { Consensus } from '../consensus/consensus.ts';
+import type { ConsensusLoop } from '../consensus/loop.ts';
 import type { PeerTransport } from '../consensus/peer/transport.ts';
 import type { State } from '../state/apply/state.ts';
 import type { AttachedKeys } from '../state/auth/request-permission.ts';
@@ -55,7 +57,7 @@ import { type PeerRequests, peerRequests } from './peer-requests.ts';
 import type { MemberSecurity } from './security.ts';
 
 /** The part of the live state that services use. */
-type ServedState = Pick<LiveState, 'hash' | 'defragment' | 'loading'> & {
+type ServedState = Pick<LiveState, 'hash' | 'defragment' | 'loading' | 'damage'> & {
   readonly current: State & Pick<LiveState['current'], 'applier'>;
   openDatabase(reader: 'client', client: Client, signal?: AbortSignal): Promise<SnapshotSource>;
 };
@@ -83,31 +85,48 @@ type ServiceParts = {
 
 type MemberParts = ServiceParts &
   Pick<MemberSecurity, 'dialer' | 'clientPortDialer'> & {
+    readonly consensus: ConsensusLoop;
+    readonly isUnfit: () => boolean;
     readonly state: LiveState;
     readonly peers: PeerTransport;
   };
 
-export type MemberServices = RpcServices & { readonly page: MemberPage };
+export type MemberServices = RpcServices & {
+  readonly page: MemberPage;
+  readonly otherVoters: OtherVoters;
+  readonly damageOutage: DamageOutage;
+};
 
 /** Creates a member's RPC services and its status page. */
 export function createServices(parts: MemberParts): MemberServices {
   const peers = peerRequests(parts);
   const { quotaShownBytes } = parts.config;
   const page = new MemberPage({ ...parts, connectedForMs: peers.connectedForMs, quotaShownBytes });
-  const drains = parts.config.drainsWhenUnhealthy ? createDrainServices(parts) : {};
-  return { ...createRpcServices(parts, peers, drains), page };
+  const otherVoters = new OtherVoters(parts);
+  const drains = parts.config.drainsWhenUnhealthy ? createDrainServices(parts, otherVoters) : {};
+  const services = createRpcServices(parts, peers, drains);
+  const damageOutage = new DamageOutage({
+    damage: parts.state.damage,
+    health: parts.consensus.health,
+    serving: services.serving,
+    otherVoters: otherVoters.ids,
+    serves: otherVoters.serves,
+    electionTimeoutMs: parts.config.electionTimeoutMs,
+    clock: parts.clock,
+    log: parts.log,
+  });
+  return { ...services, page, otherVoters, damageOutage };
 }
 
 type DrainServices = Pick<RpcServices, 'outageDrain' | 'abandonedKeys'>;
 
-function createDrainServices(parts: MemberParts): DrainServices {
+function createDrainServices(parts: MemberParts, voters: OtherVoters): DrainServices {
   const { config, consensus, state, hub, clock, log } = parts;
-  const voters = new OtherVoters(parts);
   return {
     outageDrain: new OutageDrain({
       consensus,
       askVoters: (onServing) => void voters.ask(onServing),
-      stopAsking: () => voters.close(),
+      isUnfit: parts.isUnfit,
       notifyWatchers: () => hub.notifyLastProgress(),
       heartbeatMs: config.heartbeatIntervalMs,
       electionTimeoutMs: config.electionTimeoutMs,
@@ -116,7 +135,7 @@ function createDrainServices(parts: MemberParts): DrainServices {
     }),
     abandonedKeys: new AbandonedKeys({
       consensus,
-      proposeAsRoot: (request) => consensus.propose(asRoot(state.current.auth, request)),
+      proposeAsRoot: (request) => consensus.proposeOwn(asRoot(state.current.auth, request)),
       doAllVotersDrain: voters.doAllAnswer,
       clock,
       log,
@@ -161,6 +180,7 @@ export function createRpcServices(
       backend: () => state.current.backend,
       members: parts.members,
       alarms: () => state.current.alarms.list(),
+      damage: state.damage,
       version: servedEtcdVersion,
       storageVersion: () => parts.version.storageVersion(),
       downgrade: () => state.current.membership.downgrade,
@@ -220,6 +240,7 @@ function createFailoverService(
     isReplica: () => state.current.replica.isActive,
     storageWarnings: parts.storageWarnings,
     volume: parts.volume,
+    damage: state.damage,
     stateSummary: () => stateSummary(parts) + (quotas?.summary ?? ''),
     clients: () => clients.summary(),
     clock,
@@ -405,6 +426,7 @@ function createClusterService(
     access,
     members: parts.members,
     connectedForMs: peers.connectedForMs,
+    isUnfit: peers.isUnfit,
     clock,
     strictReconfigCheck: config.strictReconfigCheck,
     promotionEnded: (failure) => countPromotion(parts.metrics, failure),

@@ -28,6 +28,7 @@ const healthy: HealthSource = {
   isLeaving: () => false,
   isDraining: () => false,
   outage: () => undefined,
+  isSubstituted: () => false,
   appliedIndex: () => 0,
   alarms: () => [],
 };

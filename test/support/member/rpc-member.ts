@@ -24,6 +24,7 @@ import { createRpcServices } from '../../../src/etcd/member/services.ts';
 import { unshared } from '../../../src/etcd/scheduling/sharing.ts';
 import { PasswordHasher } from '../../../src/etcd/state/auth/password-hasher.ts';
 import type { Member } from '../../../src/etcd/state/membership/member.ts';
+import { StoreDamage } from '../../../src/etcd/state/store-damage.ts';
 import { WatchHub } from '../../../src/etcd/state/watch/watch-hub.ts';
 import { noOrigin } from '../../../src/etcd/storage/data-dir/origin.ts';
 import type { CallObserver } from '../../../src/etcd/telemetry/calls/observer.ts';
@@ -187,6 +188,7 @@ export type RpcMemberOptions = StateMachineOptions & {
 };
 
 export class RpcMember {
+  readonly damage = new StoreDamage();
   readonly clock = new ManualClock();
   defragmentations = 0;
   defragmentFailure: Error | undefined;
@@ -352,6 +354,7 @@ export class RpcMember {
       },
       {
         connectedForMs: () => 60_000,
+        isUnfit: async () => false,
         renewAtLeader: (id, signal) => this.renewAtLeader(id, signal),
         timeToLiveAtLeader: (id, _keys, signal) => this.timeToLiveAtLeader(id, signal),
         promoteAtLeader: (id, _token, signal) => this.promoteAtLeader(id, signal),
@@ -361,9 +364,10 @@ export class RpcMember {
 
   /** The real state in memory, with stand-ins for the operations that need files. */
   #state() {
-    const { machine } = this;
+    const { machine, damage } = this;
     const loading = () => this.loading;
     return {
+      damage,
       get current() {
         return { ...machine.state, applier: machine.applier };
       },

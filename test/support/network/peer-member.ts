@@ -96,6 +96,7 @@ export async function startPeerMember(
       renewLease: refuse,
       leaseTimeToLive: refuse,
       downgradeEnabled: async () => false,
+      isUnfit: () => false,
       servingJson: () => undefined,
       removedByPeers: () => {
         member.removedByPeers += 1;

@@ -61,6 +61,21 @@ test('a member that a write would end is unhealthy, but alive and ready for dele
   });
 });
 
+test('a damaged member with a substitute is unready, and passes startup and liveness', async () => {
+  await withServer({ health: { isSubstituted: () => true } }, async ({ url }) => {
+    const ready = await ask(`${url}/readyz`);
+    assert.equal(ready.status, 503);
+    assert.match(ready.body, /\[-\]linearizable_read failed: .* because its store is damaged/);
+    assert.deepEqual(await ask(`${url}/health`), {
+      status: 503,
+      ...plain('{"health":"false","reason":"STORE DAMAGED"}\n'),
+    });
+    for (const path of ['livez', 'health?serializable=true', 'readyz?exclude=linearizable_read']) {
+      assert.equal((await ask(`${url}/${path}`)).status, 200, path);
+    }
+  });
+});
+
 test('without a quorum a member is alive but not ready', async () => {
   const health = {
     hasLeader: () => false,

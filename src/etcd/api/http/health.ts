@@ -2,6 +2,7 @@ import type { EventEmitter } from 'node:events';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
+import { outageReasons } from '../../../base/reports/outage.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
 import { OutageError } from '../../../proto/errors.ts';
 import { AlarmType } from '../../../proto/generated/etcdserverpb.ts';
@@ -24,6 +25,8 @@ export interface HealthSource {
   isDraining(): boolean;
   /** With `--drain-when-unhealthy`, why a linearizable read would only time out. */
   outage(): string | undefined;
+  /** True while the store is damaged and another member serves, whatever the flags. */
+  isSubstituted(): boolean;
   appliedIndex(): number;
   /** The alarms of the whole cluster. */
   alarms(): readonly { readonly memberId: bigint; readonly alarm: number }[];
@@ -113,7 +116,8 @@ const shutdown: Check = {
  */
 async function readWithQuorum(options: HealthOptions, probe: AbortController): Promise<void> {
   const { source, clock, readyzTimeoutMs } = options;
-  const outage = source.outage();
+  // `data_corruption` would fit better, but startup probes include it, and a restart mends nothing.
+  const outage = source.isSubstituted() ? outageReasons.Damaged : source.outage();
   if (outage !== undefined) throw new OutageError(outage, 'refused');
   if (readyzTimeoutMs === 0) return await source.linearizableRead(probe.signal);
   let index = -1;
@@ -212,6 +216,8 @@ export async function healthProblem(
   return (
     alarmReason(options.source, query.getAll('exclude')) ??
     (!serializable && !options.source.hasLeader() ? 'RAFT NO LEADER' : undefined) ??
+    // Liveness probes ask for `serializable`.
+    (!serializable && options.source.isSubstituted() ? 'STORE DAMAGED' : undefined) ??
     (await storeReason(options, serializable))
   );
 }

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import type { MemberPageData } from '../../../base/page/member-page-data.ts';
 import { AlarmType } from '../../../proto/generated/etcdserverpb.ts';
+import { StoreDamage } from '../../state/store-damage.ts';
 import { MemberPage } from './member-page.ts';
 
 const clock = new ManualClock();
@@ -22,12 +23,15 @@ function started(changes: Partial<MemberPageParts> = {}) {
     },
   };
   const alarms: { memberID: bigint; alarm: number }[] = [];
+  const [damage, auth] = [new StoreDamage(), { isEnabled: false }];
   const parts = {
     consensus: { memberId: 2n, leader: 1n, term: 5, onChange: () => () => {} },
     state: {
+      damage,
       current: {
         store,
         backend: { sizeBytes: () => 4_096, sizeInUseBytes: () => 2_048 },
+        auth,
         lessor: { size: 0 },
         replica: { isActive: false, recordAt: () => undefined },
         alarms: { list: () => alarms },
@@ -50,7 +54,7 @@ function started(changes: Partial<MemberPageParts> = {}) {
   } as unknown as MemberPageParts;
   const page = new MemberPage(parts);
   page.open();
-  return { page, asked, alarms };
+  return { page, asked, alarms, damage, auth };
 }
 
 test('the page data is built once a second, however many viewers there are', () => {
@@ -97,4 +101,16 @@ test('a closed page stops reading the state', () => {
   const { page } = started();
   page.close();
   assert.equal(clock.timerCount, timers);
+});
+
+test('a finding of damage is shown, but not to the users of a cluster with authentication', () => {
+  const { page, damage, auth } = started();
+  const shown = (): string => JSON.stringify(page.picture().troubles);
+  damage.found('the record of "/a" has a wrong checksum');
+  assert.match(shown(), /Damaged store.*wrong checksum/);
+  auth.isEnabled = true;
+  assert.match(shown(), /Damaged store/);
+  assert.doesNotMatch(shown(), /\/a/);
+  damage.clear();
+  assert.equal(shown(), '[]');
 });

@@ -154,7 +154,16 @@ export class MemberPage implements PageSource {
       text: message,
       commands: [],
     }));
-    return [...this.#role(), ...alarms, ...storage];
+    return [...this.#damage(), ...this.#role(), ...alarms, ...storage];
+  }
+
+  /** Every user may see the page, and a finding can name a key that not all of them may read. */
+  #damage(): readonly Trouble[] {
+    const { damage, current } = this.#parts.state;
+    if (damage.finding === undefined) return [];
+    const finding = current.auth.isEnabled ? 'its log has the details' : damage.finding;
+    const text = `This member has found damage: ${finding}. Calls that need a damaged record fail.`;
+    return [{ tone: 'broken', title: 'Damaged store', text, commands: ['etcd-ts status'] }];
   }
 
   #role(): readonly Trouble[] {

@@ -29,8 +29,8 @@ const ENTRY_BYTES = 200;
 const RETRY = { firstMs: 250, timesMax: 12 };
 
 /**
- * Deletes the keys of the Lock and Campaign calls that a drain has ended, once this member serves
- * again. Their clients renew their leases elsewhere, so each key would block its queue for good.
+ * Deletes the keys of the Lock and Campaign calls that a drain has ended, once this member can
+ * write. Their clients renew their leases elsewhere, so each key would block its queue for good.
  *
  * Another call with the same lease, earlier or later, may hold the lock by now. A member with
  * `--drain-when-unhealthy` therefore writes the key again for each further call, and a key is

@@ -31,6 +31,8 @@ export type ClusterServiceOptions = {
   readonly access: Access;
   readonly members: () => readonly Member[];
   readonly connectedForMs: (id: bigint) => number | undefined;
+  /** Whether that member answers that it is damaged or stopping. Never rejects. */
+  readonly isUnfit: (member: Member) => Promise<boolean>;
   readonly clock: Clock;
   readonly strictReconfigCheck: boolean;
   readonly requestTimeoutMs: number;
@@ -152,13 +154,15 @@ export class ClusterService {
   }
 
   async #promoteHere(id: bigint, call: ServiceCall): Promise<readonly Member[]> {
-    const { consensus, access, strictReconfigCheck } = this.#options;
+    const { consensus, access, members, isUnfit, strictReconfigCheck } = this.#options;
     if (access.isEnabled) await access.requireRoot(call);
     const leaderMatch = consensus.matchIndexOf(consensus.memberId);
     if (leaderMatch === undefined) throw new EtcdError('NotLeader');
     const match = consensus.matchIndexOf(id);
     if (match === undefined) throw new EtcdError('MemberNotFound');
     if (match < READY_SHARE * leaderMatch) throw new EtcdError('LearnerNotReady');
+    const learner = members().find((member) => member.id === id && member.isLearner);
+    if (learner !== undefined && (await isUnfit(learner))) throw new EtcdError('LearnerNotReady');
     if (strictReconfigCheck) checkPromote(this.#view());
     const change = {
       type: ConfChangeType.ConfChangeAddNode,

@@ -16,6 +16,7 @@ import {
 } from '../../../proto/generated/etcdtspb.ts';
 import { dataFormat } from '../../../version.ts';
 import type { Answer, Consensus, ForgetLeaderOutcome } from '../../consensus/consensus.ts';
+import type { StoreDamage } from '../../state/store-damage.ts';
 import type { Drain } from './drain.ts';
 import type { OutageDrain } from './outage-drain.ts';
 
@@ -28,6 +29,7 @@ export type FailoverServiceOptions = {
   readonly isReplica?: () => boolean;
   readonly storageWarnings: () => readonly StorageWarning[];
   readonly volume?: { readonly fullVolumeBytes: number } | undefined;
+  readonly damage: StoreDamage;
   /** A text that changes when an operator should look at the member again. */
   readonly stateSummary: () => string;
   /** The same object for as long as nothing has changed. */
@@ -106,7 +108,7 @@ export class FailoverService {
    * is called.
    */
   observe(report: (answer: Answer) => void): () => void {
-    const { consensus, currentRevision, clock, heartbeatMs } = this.#options;
+    const { consensus, damage, currentRevision, clock, heartbeatMs } = this.#options;
     const missed = () => consensus.missedPeers(MISSED_HEARTBEATS * heartbeatMs);
     const trouble = () => [consensus.health.outage?.cause, ...missed()].join();
     let told = { trouble: '', stateHash: 0 };
@@ -121,6 +123,7 @@ export class FailoverService {
     };
     const stops = [
       consensus.onChange(() => send()),
+      damage.onChange(() => send()),
       everyShared(clock, heartbeatMs, () => {
         if (trouble() !== told.trouble) send();
       }),
@@ -167,6 +170,7 @@ export class FailoverService {
       dataFormat,
       isReplica: this.#options.isReplica?.(),
       outage: this.#outage(),
+      damage: this.#options.damage.finding,
     };
   }
 

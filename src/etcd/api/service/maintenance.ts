@@ -4,6 +4,7 @@ import { outageReasons } from '../../../base/reports/outage.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
 import {
   Code,
+  damagedMessage,
   EtcdError,
   etcdMessage,
   loadingMessage,
@@ -30,6 +31,7 @@ import type { Threads } from '../../scheduling/threads.ts';
 import type { Member } from '../../state/membership/member.ts';
 import type { Downgrade } from '../../state/membership/membership.ts';
 import type { HashKvAnswer } from '../../state/mvcc/store.ts';
+import type { StoreDamage } from '../../state/store-damage.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
 import type { ServiceCall } from './access.ts';
 import { checksumTask, ThreadChecksum } from './snapshot-checksum.ts';
@@ -53,6 +55,7 @@ export type MaintenanceServiceOptions = {
   readonly backend: () => { sizeBytes(): number; sizeInUseBytes(): number };
   readonly members: () => readonly Member[];
   readonly alarms: () => readonly Pick<AlarmMember, 'memberID' | 'alarm'>[];
+  readonly damage: Pick<StoreDamage, 'finding'>;
   /** The version, without a leading `v`. */
   readonly version: string;
   readonly storageVersion: () => string | undefined;
@@ -181,8 +184,9 @@ export class MaintenanceService {
     const { outage } = this.#options.consensus.health;
     if (this.#options.store().isLoading) errors.push(loadingMessage);
     // etcd's own error says enough about a member without a leader.
-    if (errors.length === 0 && outage !== undefined)
+    if (errors.length === 0 && outage !== undefined && outage.cause !== 'Damaged')
       errors.push(outageMessage(outageReasons[outage.cause]));
+    if (this.#options.damage.finding !== undefined) errors.push(damagedMessage);
     for (const { memberID, alarm } of this.#options.alarms()) {
       // Go's text format omits a zero field.
       const raisedBy = memberID === 0n ? '' : `memberID:${memberID} `;

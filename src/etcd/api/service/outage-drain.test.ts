@@ -14,14 +14,14 @@ async function setUp(t: TestContext, size = 3) {
   const [{ clock }, { loop, wal }] = [cluster, cluster.of(size === 1 ? 1n : 2n)];
   const startMs = clock.monotonicMs();
   const seen = { dismissedMs: [] as number[], questions: 0, notifications: 0 };
-  const others = { serve: true };
+  const others = { serve: true, isUnfit: false };
   const drain = new OutageDrain({
     consensus: loop,
     askVoters: (onServing) => {
       seen.questions += 1;
       if (others.serve) onServing(1n);
     },
-    stopAsking: () => {},
+    isUnfit: () => others.isUnfit,
     notifyWatchers: () => {
       assert.equal(loop.refusal, undefined, 'the watches are still open');
       seen.notifications += 1;
@@ -176,8 +176,8 @@ test('a learner never drains', async (t) => {
   assert.deepEqual([drain.outage, seen.dismissedMs, seen.questions], [undefined, [], 0]);
 });
 
-test('a member says that it serves only with a quorum, and while no write hangs', async (t) => {
-  const { cluster, drain, put, hang } = await setUp(t);
+test('a member says that it serves only if it is fit, has a quorum, and no write hangs', async (t) => {
+  const { cluster, drain, others, put, hang } = await setUp(t);
   const answer = async (beats: number): Promise<unknown> => {
     const json = drain.servingJson();
     await cluster.beats(beats);
@@ -185,6 +185,9 @@ test('a member says that it serves only with a quorum, and while no write hangs'
   };
   const ids = { clusterId: 1, memberId: 2 };
   assert.deepEqual(await answer(1), { ...ids, isServing: true });
+  others.isUnfit = true;
+  assert.deepEqual(await answer(1), { ...ids, isServing: false });
+  others.isUnfit = false;
   cluster.cut(2n);
   assert.deepEqual(await answer(71), { ...ids, isServing: false });
   assert.deepEqual(await answer(0), { ...ids, isServing: false });

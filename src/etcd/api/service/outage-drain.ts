@@ -11,7 +11,8 @@ export type OutageDrainOptions = {
   readonly consensus: Consensus;
   /** Asks the other voters whether they serve, and calls back with the id of each that does. */
   readonly askVoters: (onServing: (id: bigint) => void) => void;
-  readonly stopAsking: () => void;
+  /** True while this member has a finding of damage, or is about to stop. */
+  readonly isUnfit: () => boolean;
   /** Tells the watchers that asked for progress how far they have come. */
   readonly notifyWatchers: () => void;
   readonly heartbeatMs: number;
@@ -68,13 +69,16 @@ export class OutageDrain {
 
   stop(): void {
     for (const stop of this.#stops) stop();
-    this.#options.stopAsking();
   }
 
-  /** A learner has no clients to send away, and does not hear of elections. */
+  /**
+   * A learner has no clients to send away, and does not hear of elections. A damaged leader hands
+   * over first, because its refusals would also hit the lease renewals that the others forward.
+   */
   get outage(): Outage | undefined {
-    const { consensus } = this.#options;
-    return consensus.isLearner ? undefined : consensus.health.outage;
+    const { isLearner, leader, memberId, health } = this.#options.consensus;
+    const { outage } = health;
+    return isLearner || (outage?.cause === 'Damaged' && leader === memberId) ? undefined : outage;
   }
 
   /** The operator has just had a linearizable answer from another member. */
@@ -84,12 +88,12 @@ export class OutageDrain {
 
   /** Answers `GET /serving`. A member serves if a quorum confirms a read, and no write hangs. */
   async servingJson(): Promise<string> {
-    const { consensus } = this.#options;
+    const { consensus, isUnfit } = this.#options;
     const { clusterId, memberId, health } = consensus;
     const isServing =
       !health.isInDoubt &&
       (await consensus.readBarrier().then(
-        () => !health.isStalled && !consensus.isLearner,
+        () => !health.isStalled && !consensus.isLearner && !isUnfit(),
         () => false,
       ));
     return stringifyBigJson({ clusterId, memberId, isServing });
@@ -102,8 +106,10 @@ export class OutageDrain {
     if (outage === undefined) return this.#endOutage();
     this.#heartbeats += 1;
     if (this.#heartbeats <= UNREADY_HEARTBEATS) return;
-    if (evidence === undefined) this.#keepClients(outageReasons[outage.cause]);
-    else this.#drain(outageReasons[outage.cause], evidence);
+    const reason = outageReasons[outage.cause];
+    if (outage.cause === 'Damaged') this.#drain(reason, 'another member answers that it serves');
+    else if (evidence === undefined) this.#keepClients(reason);
+    else this.#drain(reason, evidence);
   }
 
   /** This begins before the outage does, so that it delays no drain. */

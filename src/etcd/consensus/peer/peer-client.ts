@@ -80,12 +80,18 @@ export type ServingAnswer = {
   readonly isServing: boolean;
 };
 
+/**
+ * `unfit`: the member is damaged or stopping. `unknown`: it is Go etcd, or it lacks
+ * `--drain-when-unhealthy`.
+ */
 export async function fetchServing(
   url: string,
   signal: AbortSignal,
   dialer: PeerDialer,
-): Promise<ServingAnswer> {
+): Promise<ServingAnswer | 'unfit' | 'unknown'> {
   const answer = await exchange(dialer, 'GET', url, '/serving', signal);
+  if (answer.status === 503) return 'unfit';
+  if (answer.status === 404) return 'unknown';
   if (answer.status !== 200) throw unexpected('health', url, answer);
   const json = parseBigJson(utf8Text(answer.body)) as Partial<Record<string, unknown>>;
   const { clusterId, memberId, isServing } = json;
@@ -93,6 +99,17 @@ export async function fetchServing(
     throw unexpected('health', url, answer);
   }
   return { clusterId, memberId, isServing: isServing === true };
+}
+
+/** Whether a member of this cluster completes a linearizable read, which this endpoint begins with. */
+export async function confirmsRead(
+  url: string,
+  clusterId: bigint,
+  signal: AbortSignal,
+  dialer: PeerDialer,
+): Promise<boolean> {
+  const { status, headers } = await exchange(dialer, 'GET', url, '/downgrade/enabled', signal);
+  return status === 200 && header(headers, 'x-etcd-cluster-id') === formatId(clusterId);
 }
 
 export async function fetchDowngradeEnabled(

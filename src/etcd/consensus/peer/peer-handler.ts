@@ -82,6 +82,10 @@ async function serveServing(
   context: PeerEndpointContext,
 ): Promise<void> {
   if (request.method !== 'GET') return sendMethodNotAllowed(response, 'GET');
+  // This answer needs no flag, so a 404 also says that the member has no finding.
+  if (context.handlers.isUnfit()) {
+    return sendResponse(response, 503, 'text/plain', 'this member is damaged or stopping\n');
+  }
   const json = await context.handlers.servingJson();
   if (json === undefined) sendNotFound(response);
   else sendResponse(response, 200, 'application/json', json);

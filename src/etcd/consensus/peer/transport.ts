@@ -54,6 +54,8 @@ export interface PeerHandlers {
   renewLease(id: bigint): Promise<number>;
   leaseTimeToLive(id: bigint, keys: boolean): Promise<LeaseTimeToLiveResponseInit>;
   downgradeEnabled(): Promise<boolean>;
+  /** True while this member has a finding of damage, or is about to stop. */
+  isUnfit(): boolean;
   /** Undefined without `--drain-when-unhealthy`. */
   servingJson(): Promise<string> | undefined;
   /** A peer says that this member was removed for good: it has to stop. */

@@ -84,6 +84,10 @@ function leadershipMetrics(make: Instruments) {
       'How long this member has been unable to serve, by cause; 0 for every other cause.',
       ['cause'],
     ),
+    storeDamaged: make.gauge(
+      'etcd_ts_store_damaged',
+      '1 while this member has a finding of damage in its store.',
+    ),
     leaderChanges: make.counter(
       'etcd_server_leader_changes_seen_total',
       'Leader changes seen by this member.',
