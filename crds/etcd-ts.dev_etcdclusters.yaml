@@ -145,7 +145,7 @@ spec:
                         rning-apply-duration|downgrade-check-time|warning-unary-request-duration|co\
                         mpaction-batch-limit|compaction-sleep-interval|bootstrap-defrag-threshold-m\
                         egabytes|force-new-cluster-once|force-new-cluster-bump-from|corrupt-check-t\
-                        ime|compact-hash-check-time|feature-gates)$'))"
+                        ime|store-check-interval|compact-hash-check-time|feature-gates)$'))"
                       message: "only flags that are true or false may stand without a value: write --flag=value"
                     - rule: "!self.exists(option,
                         option.matches('^--(experimental-)?(name|data-dir|wal-dir|listen-peer-urls|\

@@ -169,7 +169,8 @@ const server = rules('src/etcd', serverBasics, {
   'state/membership': [backend, 'node:crypto'],
   transport: ['', 'node:*', 'config/tls-settings.ts config/urls.ts'],
 
-  [`storage/wal ${backend}`]: [fileSystem, `node:* ${crc}`],
+  'storage/wal': [fileSystem, `node:* ${crc}`],
+  [backend]: [`${fileSystem} storage/wal/record-crc.ts`, `node:* ${crc}`],
   [`${backend}/lmdb/lmdb-backend.ts`]: [`${backend} ${fileSystem}`, 'node:* lmdb'],
   'storage/snap': [`${fileSystem} storage/wal`, `node:* ${crc}`, backend],
   'storage/data-dir storage/volume': [`config ${fileSystem} storage/wal`, 'node:*', metrics],

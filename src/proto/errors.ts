@@ -225,6 +225,44 @@ export class LoadingError extends StatusError {
   }
 }
 
+/**
+ * A call needs a record that is damaged on this member's disk. Clients repeat a read after
+ * Unavailable, which helps only if another member has a copy. Only logs show the `cause`.
+ */
+export class DamageError extends StatusError {
+  readonly exitReason = 'DamagedData';
+  readonly hasOtherCopies: boolean;
+  readonly #subject: string;
+
+  constructor(subject: string, hasOtherCopies: boolean, cause: unknown) {
+    const message = `etcdserver: this member's store is damaged, so it cannot read ${subject}`;
+    super(hasOtherCopies ? Code.unavailable : Code.dataLoss, message);
+    this.hasOtherCopies = hasOtherCopies;
+    this.#subject = subject;
+    this.cause = cause;
+  }
+
+  /** The same error, in the words of the caller's request. */
+  about(subject: string): DamageError {
+    return new DamageError(subject, this.hasOtherCopies, this.cause);
+  }
+
+  /** For a write of which only the response has failed. */
+  afterWrite(): DamageError {
+    return this.about(`${this.#subject} for the response, but the request was applied`);
+  }
+}
+
+/** For a read that the member can do without, such as that of a metric. */
+export function unlessDamaged<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof DamageError) return undefined;
+    throw error;
+  }
+}
+
 /** A prefix quota refuses a write. The text begins like that of NoSpace, but there is no alarm. */
 export class PrefixQuotaError extends StatusError {
   constructor(prefix: string, cause: string) {

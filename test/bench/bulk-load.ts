@@ -31,7 +31,7 @@ async function pages(dir: string): Promise<void> {
     await store.flush();
   }
   store.setRoot('history', tree.finish());
-  await store.finish();
+  await store.finish(true, false);
   await store.close();
 }
 

@@ -22,7 +22,8 @@ export type MemberPageData = {
   readonly term: number;
   readonly revision: number;
   readonly compactRevision: number;
-  readonly keys: number;
+  /** Absent if damage keeps the member from counting them. */
+  readonly keys?: number | undefined;
   readonly leases: number;
   readonly watchers: number;
   readonly databaseBytes: number;

@@ -48,6 +48,7 @@ const rows: Readonly<Record<string, Row>> = {
   'bootstrap-defrag-threshold-megabytes': [(c) => c.defragmentAboveBytes, 0, refused, 2 ** 20],
   'corrupt-check-time': [(c) => c.corruptCheckMs, 0, refused, 1],
   'compact-hash-check-time': [(c) => c.compactHashCheckMs, refused, refused, 1],
+  'store-check-interval': [(c) => c.storeCheckMs, refused, refused, 1],
   'compare-members-time': [(c) => c.comparison?.intervalMs, undefined, refused, 1],
   'shutdown-delay': [(c) => c.shutdownDelayMs, 0, refused, 1],
   'readyz-timeout': [(c) => c.readyzTimeoutMs, 0, refused, 1],

@@ -109,6 +109,7 @@ export type Config = {
   /** The interval between full corruption checks; 0 disables them. */
   readonly corruptCheckMs: number;
   readonly compactHashCheckMs: number;
+  readonly storeCheckMs: number;
   /** Undefined without `--compare-members-time`. */
   readonly comparison: ComparisonSettings | undefined;
   readonly gates: FeatureGates;
@@ -257,6 +258,10 @@ function timingProblem(settings: Settings): string | undefined {
   }
   if (election > limits.electionTimeoutMsMax) {
     return `--election-timeout[${election}ms] is too long, and should be set less than ${limits.electionTimeoutMsMax}ms`;
+  }
+  const storeCheckMs = settings.number('store-check-interval');
+  if (storeCheckMs <= 0) {
+    return `--store-check-interval must be >0 (set to ${formatGoDuration(storeCheckMs)})`;
   }
   for (const name of ['shutdown-delay', 'readyz-timeout', 'compare-members-time']) {
     const ms = settings.number(name);
@@ -441,6 +446,7 @@ function readCorruptionChecks(settings: Settings) {
   return {
     corruptCheckMs: settings.number('corrupt-check-time'),
     compactHashCheckMs: comparison.checkMs,
+    storeCheckMs: settings.number('store-check-interval'),
     comparison: comparison.intervalMs > 0 ? comparison : undefined,
   };
 }

@@ -324,6 +324,12 @@ export const flagTable: readonly Flag[] = [
     "Interval between the leader's full corruption checks. 0: never.",
   ),
   features(
+    'store-check-interval',
+    'duration',
+    '24h',
+    "Interval between checks of the pages and checksums of this member's store.",
+  ),
+  features(
     'compact-hash-check-time',
     'duration',
     '1m',

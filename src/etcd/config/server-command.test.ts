@@ -66,6 +66,7 @@ test("the defaults match etcd's", () => {
     strictReconfigCheck: true,
     learnersMax: 1,
     snapshotCount: 10_000,
+    storeCheckMs: 86_400_000,
     snapshotCatchUpEntries: 5_000,
     walFilesMax: 5,
     requestBytesMax: 1_572_864,

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Turns } from '../../base/end-of-turn.ts';
-import { EtcdError, isEtcdError, MemoryLimitError } from '../../proto/errors.ts';
+import { DamageError, EtcdError, isEtcdError, MemoryLimitError } from '../../proto/errors.ts';
 import type { AlarmRequest } from '../../proto/generated/etcdserverpb.ts';
 import type { ConfChange, Entry } from '../../proto/generated/raftpb.ts';
 import { responseParts } from '../../proto/kv-response.ts';
@@ -200,5 +200,6 @@ export class ApplyPipeline implements StateMachine {
 /** The client must not take the failure of a read for a refusal of its write. */
 function afterWrite(error: unknown): unknown {
   if (error instanceof MemoryLimitError) return error.wordedFor('write');
+  if (error instanceof DamageError) return error.afterWrite();
   return isEtcdError(error, 'RequestTooManyRequests') ? new EtcdError('Timeout') : error;
 }

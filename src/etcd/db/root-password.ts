@@ -8,7 +8,7 @@ import { limits } from '../config/limits.ts';
 import { rootName } from '../state/auth/auth-info.ts';
 import { readAuth, readUsers, writeRevision, writeUser } from '../state/auth/auth-record.ts';
 import { passwordBytesMax } from '../state/auth/password-hasher.ts';
-import type { LmdbBackend } from '../storage/backend/lmdb/lmdb-backend.ts';
+import type { Store } from '../storage/backend/checksums/checked-backend.ts';
 import { DbRefusal, ExitCode } from '../storage/data-dir/refusal.ts';
 import { type DbCall, textFlag } from './command.ts';
 
@@ -63,7 +63,7 @@ export type RootPassword = {
  * are stale too.
  */
 export async function setRootPassword(
-  backend: LmdbBackend,
+  backend: Store,
   { password, clusterId, bump }: RootPassword,
 ): Promise<boolean> {
   const root = backend.read((txn) =>

@@ -14,16 +14,19 @@ import { readApplied } from '../state/apply/applied-index.ts';
 import { exportBuckets } from '../state/apply/state-transfer.ts';
 import { mayHoldOrphans } from '../state/mvcc/compaction.ts';
 import type { ReadTxn } from '../storage/backend/backend.ts';
+import { openStore } from '../storage/backend/checksums/open-store.ts';
 import { readCheckpoint } from '../storage/backend/lmdb/checkpoint-file.ts';
-import { LmdbBackend, openLmdbToRead } from '../storage/backend/lmdb/lmdb-backend.ts';
+import { openLmdbToRead } from '../storage/backend/lmdb/lmdb-backend.ts';
 import { checkpointName, dataName, metaBytes } from '../storage/backend/lmdb/prepare-file.ts';
 import { verifyCheckpoint } from '../storage/backend/lmdb/verify-checkpoint.ts';
+import { firstDamageIn } from '../storage/backend/lmdb/walk-commit.ts';
 import { DataDir, isOutline } from '../storage/data-dir/data-dir.ts';
 import { formatRefusal } from '../storage/data-dir/format-file.ts';
 import { readLearnersMax } from '../storage/data-dir/learner-limit.ts';
-import { DbInUse, DbRefusal } from '../storage/data-dir/refusal.ts';
+import { DbInUse, DbRefusal, ExitCode } from '../storage/data-dir/refusal.ts';
 import type { Disk, DiskLock } from '../storage/file-system/disk.ts';
 import { DiskLockedError } from '../storage/file-system/disk.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
 import { makeScratchFolder } from '../storage/file-system/scratch-folder.ts';
 import type { BboltSource } from '../storage/snap/bbolt-writer.ts';
 
@@ -49,6 +52,7 @@ export async function withStoppedMember<T>(member: StoppedMember, use: UseState<
     const path = await loadedStatePath(dir, member.disk);
     if (await isReadable(member.disk, path)) {
       await verifyCheckpoint({ ...member, dir: path });
+      await refuseDamage(path);
       const pin = openLmdbToRead(path);
       try {
         const tail = await readTail(dir.wal, readApplied(pin), member.disk);
@@ -62,6 +66,16 @@ export async function withStoppedMember<T>(member: StoppedMember, use: UseState<
   } finally {
     await lock.release();
   }
+}
+
+/** Nothing that is read from a damaged store may reach an export. The store must be at rest. */
+async function refuseDamage(state: string, shownPath = state): Promise<void> {
+  const checkpoint = await readCheckpoint(nodeDisk, join(state, checkpointName));
+  const finding = checkpoint?.hasChecksums ? firstDamageIn(join(state, dataName)) : undefined;
+  if (finding === undefined) return;
+  throw new DbRefusal(`${shownPath} is damaged: ${finding}; docs/damaged-data.md says what to do`, {
+    exitCode: ExitCode.damaged,
+  });
 }
 
 /** The folder of the state that the next start would open, unless that has yet to load its keys. */
@@ -122,12 +136,13 @@ async function inCopy<T>(
       if (!(await disk.exists(join(path, name)))) continue;
       await copyFile(join(path, name), join(copy, name), constants.COPYFILE_FICLONE);
     }
-    const backend = await LmdbBackend.open({ dir: copy, disk, log }).catch((error: unknown) => {
+    const backend = await openStore({ dir: copy, disk, log }).catch((error: unknown) => {
       // The fault is the original's, and the copy will be gone.
       if (error instanceof Error) error.message = error.message.replaceAll(copy, path);
       throw error;
     });
     try {
+      await refuseDamage(copy, path);
       const tail = await readTail(dir.wal, readApplied(backend.latest), disk);
       await replayLog(backend, tail, {
         leaseTtlSecondsMin: leaseTtlSecondsMin(electionTimeoutMsDefault),

@@ -104,8 +104,10 @@ export async function openStateFile(
   const checkpointPath = join(state, checkpointName);
   let metaPages: Uint8Array | undefined;
   let isDiscarded = false;
+  let hasChecksums = false;
   try {
     const checkpoint = await readCheckpoint(nodeDisk, checkpointPath);
+    hasChecksums = checkpoint?.hasChecksums === true;
     if (checkpoint === undefined) {
       const message = 'it is missing: a member does not start without it';
       findings.damage('checkpoint', { file: checkpointPath }, message);
@@ -122,7 +124,7 @@ export async function openStateFile(
     throw new DbRefusal(`${checkpointPath} has no meta pages`);
   }
   const metasFrom = metaPages === undefined ? 'file' : 'checkpoint';
-  return { file: new LmdbFile(path, metaPages), metasFrom, isDiscarded };
+  return { file: new LmdbFile(path, metaPages, hasChecksums), metasFrom, isDiscarded };
 }
 
 export function parseMetaChoice(text: string): MetaChoice {

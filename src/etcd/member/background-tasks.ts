@@ -1,4 +1,5 @@
 import type { Log } from '../../base/log.ts';
+import { unlessDamaged } from '../../proto/errors.ts';
 import { AlarmRequest_AlarmAction, AlarmType } from '../../proto/generated/etcdserverpb.ts';
 import { formatId } from '../../proto/ids.ts';
 import { asRoot } from '../api/service/access.ts';
@@ -98,7 +99,7 @@ function createVersionMonitor(member: OpenedMember, replicatedLog: ReplicatedLog
     downgrade: () => state.current.membership.downgrade,
     followClusterVersion: (cluster) => {
       const { backend } = state.current;
-      if (!backend.read((txn) => isStorageBehind(txn, cluster))) return;
+      if (!unlessDamaged(() => backend.read((txn) => isStorageBehind(txn, cluster)))) return;
       backend.write((txn) => updateStorageVersion(txn, cluster));
       log.info('updated storage version', { 'new-storage-version': versionText(cluster) });
     },
@@ -111,8 +112,13 @@ function leadershipOf({ state }: OpenedMember, replicatedLog: ReplicatedLog): Le
   return {
     isLeader: () => replicatedLog.isLeader(),
     term: () => loop.term,
-    proposeAsLeader: (request, term) =>
-      loop.proposeAsLeader(asRoot(state.current.auth, request), term),
+    proposeAsLeader: async (request, term) => {
+      const { ID } = request.leaseRevoke ?? {};
+      const checked =
+        ID === undefined ? ID : state.current.store.checkWrite({ leaseRevoke: { ID } });
+      if (checked !== undefined) await checked;
+      return await loop.proposeAsLeader(asRoot(state.current.auth, request), term);
+    },
   };
 }
 

@@ -5,11 +5,9 @@ import {
   type HasExitReason,
 } from '../../base/reports/exit-reason.ts';
 import { causesOf } from '../../base/text/error-text.ts';
+import { isLmdbDamage } from '../storage/backend/lmdb/lmdb-errors.ts';
 
 type Coded = Error & Partial<HasExitReason> & { readonly code?: unknown };
-
-/** MDB_PAGE_NOTFOUND, MDB_CORRUPTED and MDB_INVALID. */
-const lmdbDamageCodes: readonly unknown[] = [-30_797, -30_796, -30_793];
 
 /** The fields of the last log line before a failing exit. The code is last, where no cut gets it. */
 export function exitFields(error?: unknown): LogFields {
@@ -18,7 +16,7 @@ export function exitFields(error?: unknown): LogFields {
 
 function exitReasonOf(causes: readonly Coded[]): ExitReason {
   if (causes.some(isSystemRefusal)) return 'Other';
-  if (causes.some(({ code }) => lmdbDamageCodes.includes(code))) return 'DamagedData';
+  if (causes.some(isLmdbDamage)) return 'DamagedData';
   return causes.find(({ exitReason }) => exitReason !== undefined)?.exitReason ?? 'Other';
 }
 

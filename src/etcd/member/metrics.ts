@@ -152,7 +152,7 @@ function sampleStore(metrics: EtcdMetrics, state: LiveState, hub: WatchHub): voi
   metrics.store.dbSizeBytes.set(backend.sizeBytes());
   metrics.store.dbSizeInUseBytes.set(backend.sizeInUseBytes());
   metrics.store.openReads.set(backend.pinCount);
-  metrics.store.keys.set(store.keyCount);
+  metrics.store.keys.set(store.keyCount ?? Number.NaN);
   metrics.store.authRevision.set(auth.revision);
   metrics.store.currentRevision.set(store.currentRevision);
   metrics.store.compactRevision.set(store.compactRevision);

@@ -175,6 +175,7 @@ async function openState(
     quotaBytes: config.quotaBytes,
     learnersMax: config.learnersMax,
     tokens: auth.simpleTokens,
+    storeCheckMs: config.storeCheckMs,
     meter,
   });
   const waitsForDisk = environment.diskWaits(() => state.current.backend.sizeBytes());

@@ -2,6 +2,7 @@ import { utf8Bytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { outageReasons } from '../../base/reports/outage.ts';
+import { unlessDamaged } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import { decodeRangeRequest, encodeRangeRequest } from '../../proto/generated/etcdserverpb.ts';
 import { formatId } from '../../proto/ids.ts';
@@ -224,7 +225,8 @@ function healthSource(parts: MemberPortsParts): HealthSource {
     try {
       await ready();
       readMs = timing.nowMs();
-      const result = state.current.store.range(healthRange);
+      // A restart mends no damage, and the last member must go on serving its other keys.
+      const result = unlessDamaged(() => state.current.store.range(healthRange));
       timing.rangeEnded(healthRange, startedMs, readMs, result, undefined);
     } catch (error) {
       timing.rangeEnded(healthRange, startedMs, readMs, undefined, error);

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { EtcdError } from '../../proto/errors.ts';
+import { EtcdError, unlessDamaged } from '../../proto/errors.ts';
 import { formatId } from '../../proto/ids.ts';
 import type { VersionSource } from '../api/http/version.ts';
 import type { Config } from '../config/config.ts';
@@ -348,7 +348,7 @@ function versionSource(state: LiveState): VersionSource {
   return {
     clusterVersion: () => state.current.membership.clusterVersion,
     storageVersion: () => {
-      const version = state.current.backend.read(readStorageVersion);
+      const version = unlessDamaged(() => state.current.backend.read(readStorageVersion));
       return version && versionText(version);
     },
   };

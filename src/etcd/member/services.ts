@@ -344,8 +344,10 @@ function createWrites(
     prefixes:
       quotas && new PrefixGuard({ ...guarded, quotas, backendQuotaBytes: config.quotaBytes }),
     store,
+    refusal: () => consensus.refusal,
     sharing,
     clock,
+    electionTimeoutMs: config.electionTimeoutMs,
     requestTimeoutMs: requestTimeoutMs(config),
   });
 }

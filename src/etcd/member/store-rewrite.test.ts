@@ -21,7 +21,7 @@ function start(given: Partial<typeof usual> = {}) {
   const log: Log = { ...silentLog, warn: (words) => void warnings.push(words) };
   const member: RewrittenMember = {
     quotaBytes: 1_000 * mib,
-    mayHoldFreedMemory: () => facts.isOld,
+    lacksChecksums: () => facts.isOld,
     rank: () => facts.rank,
     inUseBytes: () => facts.inUseMib * mib,
     freeBytes: async () => facts.freeMib * mib,

@@ -8,7 +8,7 @@ import type { OpenedMember } from './open-member.ts';
 /** The member as the rewrite sees it. */
 export interface RewrittenMember {
   readonly quotaBytes: number | undefined;
-  mayHoldFreedMemory(): boolean;
+  lacksChecksums(): boolean;
   /** How many members of the cluster have a lower id. */
   rank(): number;
   inUseBytes(): number;
@@ -30,9 +30,9 @@ const room = { storeShare: 5 / 4, spareBytes: 1.5 * limits.defragmentSpareBytes 
 const quotaShareMax = 0.9;
 
 /**
- * Defragments a store that an earlier release has written, because releases up to 0.7 left freed
- * memory, such as passwords, in the unused parts of its pages. The new store's checkpoint records
- * that it has none. A crash leaves the old store, and the next start begins again. Never rejects.
+ * Defragments a store that an earlier release has written, so that its records gain checksums. The
+ * copy also lacks the freed memory, such as passwords, that releases up to 0.7 left in the unused
+ * parts of pages. A crash leaves the old store, and the next start begins again. Never rejects.
  */
 export async function rewriteOldStore(
   member: RewrittenMember,
@@ -40,16 +40,15 @@ export async function rewriteOldStore(
   log: Log,
   stopping: AbortSignal,
 ): Promise<void> {
-  if (!member.mayHoldFreedMemory()) return;
+  if (!member.lacksChecksums()) return;
   let waitMs = turn.msMin + member.rank() * (turn.msMin + member.inUseBytes() / turn.bytesPerMs);
-  log.info(
-    'the store will be rewritten once, because an earlier release may have left freed memory in it',
-    { 'in-seconds': Math.round(waitMs / 1_000) },
-  );
+  log.info('the store will be rewritten once, to give its records checksums', {
+    'in-seconds': Math.round(waitMs / 1_000),
+  });
   let [nextRetryMs, remindAtMs] = [retryMs.first, -Infinity];
   for (;;) {
     await clock.after(waitMs, stopping).catch(() => {});
-    if (stopping.aborted || !member.mayHoldFreedMemory()) return;
+    if (stopping.aborted || !member.lacksChecksums()) return;
     waitMs = lookMs;
     try {
       if (await member.isReceiving()) continue;
@@ -57,11 +56,14 @@ export async function rewriteOldStore(
       if (stopping.aborted) return;
       if (reason === undefined) {
         await member.defragment();
-        return log.info('rewrote the store, which holds no freed memory');
+        return log.info('rewrote the store, whose records now have checksums');
       }
       if (clock.monotonicMs() < remindAtMs) continue;
       remindAtMs = clock.monotonicMs() + remindMs;
-      log.warn('the rewrite of the store waits for room', { reason });
+      log.warn(
+        'the rewrite of the store waits for room, and until then its records have no checksums',
+        { reason },
+      );
     } catch (error) {
       if (stopping.aborted) return;
       [waitMs, nextRetryMs] = [nextRetryMs, Math.min(2 * nextRetryMs, retryMs.most)];
@@ -92,7 +94,7 @@ export function rewrittenMember(
 ): RewrittenMember {
   return {
     quotaBytes: config.quotaBytes,
-    mayHoldFreedMemory: () => state.current.backend.mayHoldFreedMemory,
+    lacksChecksums: () => state.current.backend.hasChecksums === false,
     rank: () => replicatedLog.members().filter(({ id }) => id < boot.memberId).length,
     inUseBytes: () => state.current.backend.sizeInUseBytes(),
     freeBytes: () => environment.stores.freeBytes(dir.state),

@@ -6,9 +6,10 @@ import type { ConfState } from '../../proto/generated/raftpb.ts';
 import { limits } from '../config/limits.ts';
 import type { WriteTxn } from '../storage/backend/backend.ts';
 import { BulkLoad } from '../storage/backend/bulk-load/bulk-load.ts';
-import { LmdbBackend } from '../storage/backend/lmdb/lmdb-backend.ts';
+import type { Store } from '../storage/backend/checksums/checked-backend.ts';
+import { openStore } from '../storage/backend/checksums/open-store.ts';
+import { createEmptyStore } from '../storage/backend/lmdb/lmdb-backend.ts';
 import type { Disk } from '../storage/file-system/disk.ts';
-import { unsyncedDisk } from '../storage/file-system/unsynced-disk.ts';
 import { type Applied, writeApplied } from './apply/applied-index.ts';
 import { BulkTarget } from './apply/import-target.ts';
 import { loadState } from './apply/state.ts';
@@ -39,20 +40,18 @@ export type FillOptions = {
 export async function fillState<T>(
   { path, disk, log, signal, isSynced = true, heldBytesMax = bulkLoadBytesMax() }: FillOptions,
   source: BucketImport,
-  change: (backend: LmdbBackend) => Promise<T> | T,
+  change: (backend: Store) => Promise<T> | T,
 ): Promise<T> {
-  const options = { dir: path, log };
-  const unsynced = { ...options, disk: unsyncedDisk(disk), isSynced: false };
-  const empty = await LmdbBackend.open(unsynced);
-  const importer = new Importer(empty, source);
-  await empty.close();
+  const options = { dir: path, disk, log };
+  await createEmptyStore(options);
+  const importer = new Importer(source);
   const pause = async (): Promise<void> => {
     await yieldToLoop();
     signal?.throwIfAborted();
   };
   const load = await BulkLoad.open(disk, path, heldBytesMax + stepBytesMax);
   await loadInBulk(importer, load, heldBytesMax, pause);
-  const backend = await LmdbBackend.open({ ...options, disk, isSynced });
+  const backend = await openStore({ ...options, isSynced });
   try {
     const result = await change(backend);
     assertLoads(backend);
@@ -91,7 +90,7 @@ export function writePosition(txn: WriteTxn, applied: Applied, confState: ConfSt
 /**
  * Loads the state as a member would, so an unreadable alarm or user fails now and not at startup.
  */
-function assertLoads(backend: LmdbBackend): void {
+function assertLoads(backend: Store): void {
   const tokens = new SimpleTokens({ ttlMs: 1, tokensMax: 1 });
   loadState(backend, { leaseTtlSecondsMin: 1, yieldToLoop, tokens });
 }

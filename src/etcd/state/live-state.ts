@@ -19,6 +19,7 @@ import { bumpRevision } from './mvcc/bump-revision.ts';
 import type { HashKvAnswer } from './mvcc/store.ts';
 import {
   type AppliedPosition,
+  type CheckedSettings,
   type OpenState,
   openState,
   positionOf,
@@ -30,6 +31,7 @@ import { ReplicaRole } from './replica/replica-role.ts';
 import { SnapshotInbox } from './snapshot-inbox.ts';
 import { applySnapshotMembers, copyMembers } from './snapshot-members.ts';
 import { type OpenedDatabase, StateReaders } from './state-readers.ts';
+import { StoreChecker } from './store-checker.ts';
 import { StoreDamage } from './store-damage.ts';
 
 /**
@@ -47,8 +49,8 @@ import { StoreDamage } from './store-damage.ts';
  * start that finds one loads the received database again. docs/adr/0020-snapshots.md has the rest.
  */
 export class LiveState {
-  readonly damage = new StoreDamage();
-  readonly #settings: StateSettings;
+  readonly damage: StoreDamage;
+  readonly #settings: CheckedSettings;
   readonly #inbox: SnapshotInbox;
   readonly #readers: StateReaders;
   readonly #closing = new AbortController();
@@ -68,13 +70,28 @@ export class LiveState {
     // The first state's folder is made here, so that its name is synced with the others.
     for (const folder of [dir.snap, path]) await disk.makeDir(folder);
     await dir.removeLeftovers(disk, path);
-    const state = new LiveState(settings, await openState(settings, path, 0n));
+    let state: LiveState | undefined;
+    const damage = new StoreDamage();
+    const checker = new StoreChecker({
+      ...settings,
+      damage,
+      hasOtherVoters: () => (state?.current.membership.confState().voters.length ?? 0) > 1,
+      forgetLists: () => state?.current.store.forgetReads(),
+    });
+    const checked = { ...settings, damage, checker };
+    try {
+      state = new LiveState(checked, await openState(checked, path, 0n, (it) => checker.start(it)));
+    } catch (error) {
+      await checker.close();
+      throw error;
+    }
     if (state.current.replica.record !== undefined)
       state.#isMarked = await isMarkedAsReplica(disk, state.#memberFolder);
     return state;
   }
 
-  private constructor(settings: StateSettings, current: OpenState) {
+  private constructor(settings: CheckedSettings, current: OpenState) {
+    this.damage = settings.damage;
     this.#settings = settings;
     this.#inbox = new SnapshotInbox(settings);
     this.#readers = new StateReaders(settings);
@@ -239,6 +256,7 @@ export class LiveState {
     await disk.rename(filling, path);
     await disk.syncDir(dir.state);
     this.#current = await openState(this.#settings, path, this.#memberId);
+    this.#settings.checker.follow(this.#current.backend, 'replaced');
     // The skipped entries may have revoked tokens, and the snapshot does not show which: disabling
     // and enabling authentication revokes all, and changes only the revision.
     if (this.#current.auth.revision !== old.auth.revision) this.#settings.tokens.clear();
@@ -267,6 +285,7 @@ export class LiveState {
     });
     await backend.close();
     this.#current = await openState(this.#settings, backend.dir, this.#memberId);
+    this.#settings.checker.follow(this.#current.backend, 'reopened');
   }
 
   /** Streams the current state as a bbolt file, pinning old pages until closed. */
@@ -276,11 +295,24 @@ export class LiveState {
     signal?: AbortSignal,
   ): Promise<OpenedDatabase> {
     const state = this.#whole();
+    await this.#settings.checker.verifyIndex(state.backend, signal);
     // An import turns an orphaned version into a live key, so the sweep comes first.
-    if (state.store.mayHoldOrphans) await state.store.resumeCompaction();
+    if (state.store.mayHoldOrphans) await this.#sweep(state);
     while (state.backend.longWrite !== undefined) await state.backend.longWrite;
     if (state.store.mayHoldOrphans || state !== this.#current) throw new EtcdError('Stopped');
     return await this.#readers.openDatabase(this.#current, reader, client, signal);
+  }
+
+  /** Damage pauses the sweep, so a finding ends the wait for it. */
+  async #sweep({ store }: OpenState): Promise<void> {
+    const { promise: damaged, resolve } = Promise.withResolvers<void>();
+    const stop = this.damage.onChange(resolve);
+    if (this.damage.finding === undefined) {
+      await Promise.race([store.resumeCompaction(), damaged]).finally(stop);
+    } else stop();
+    if (store.mayHoldOrphans && this.damage.finding !== undefined) {
+      throw this.#settings.checker.errorAbout('its history');
+    }
   }
 
   /** Rejects if the state is replaced or closed, or the call is aborted. */
@@ -348,6 +380,7 @@ export class LiveState {
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#load;
+    await this.#settings.checker.close();
     await this.#current.store.stop();
     this.#readers.closeAll();
     await this.#current.backend.close();

@@ -2,6 +2,7 @@ import type { Log } from '../../base/log.ts';
 import { memoryShare } from '../../base/system/memory-share.ts';
 import type { ConfState } from '../../proto/generated/raftpb.ts';
 import type { Sharing } from '../scheduling/sharing.ts';
+import { withChecksums } from '../storage/backend/checksums/checked-backend.ts';
 import type { LmdbOptions } from '../storage/backend/lmdb/lmdb-backend.ts';
 import { ReplaceableBackend } from '../storage/backend/replaceable-backend.ts';
 import { WriteBehindBackend } from '../storage/backend/write-behind/write-behind.ts';
@@ -14,6 +15,8 @@ import type { Machine } from './machine.ts';
 import type { CompactionBatch } from './mvcc/compaction.ts';
 import type { StoreObserver } from './mvcc/store.ts';
 import type { StateMeter } from './state-meter.ts';
+import type { StoreChecker } from './store-checker.ts';
+import type { StoreDamage } from './store-damage.ts';
 
 /** The log position that the state has applied. */
 export type AppliedPosition = {
@@ -43,24 +46,36 @@ export type StateSettings = Machine & {
   /** Tokens belong to the process. They survive a snapshot that has the same auth revision. */
   readonly tokens: SimpleTokens;
   readonly meter?: StateMeter;
+  /** `--store-check-interval`. Without it the store is not walked. */
+  readonly storeCheckMs?: number;
+};
+
+/** What a state that replaces another takes over from it. */
+export type CheckedSettings = StateSettings & {
+  readonly damage: StoreDamage;
+  readonly checker: StoreChecker;
 };
 
 /** The list cache may use this fraction of a container's memory: 12 of 192 MiB. */
 const listCacheMemoryShare = 1 / 16;
 
-/** Opens the state in one folder, with an applier for it. */
+/** Opens the state in one folder, with an applier for it. `opened` runs before the first read. */
 export async function openState(
-  settings: StateSettings,
+  settings: CheckedSettings,
   path: string,
   memberId: bigint,
+  opened?: (backend: ReplaceableBackend) => Promise<void>,
 ): Promise<OpenState> {
-  const { disk, log, clock, stores, limits, meter } = settings;
+  const { disk, log, clock, stores, limits, meter, checker: listener } = settings;
   const { yieldToLoop } = settings.turns;
-  const open = async (dir: string): Promise<WriteBehindBackend> =>
-    new WriteBehindBackend(await stores.open(storeOptions(settings, dir)), clock, { limits });
+  const open = async (dir: string): Promise<WriteBehindBackend> => {
+    const store = await stores.open({ ...storeOptions(settings, dir), keepsChecksums: true });
+    return new WriteBehindBackend(withChecksums(store, listener), clock, { limits });
+  };
   const freeBytes = (dir: string): Promise<number> => stores.freeBytes(dir);
-  const options = { disk, log, open, yieldToLoop, freeBytes, limits };
+  const options = { disk, log, open, yieldToLoop, freeBytes, limits, listener };
   const backend = await ReplaceableBackend.open(path, options);
+  await opened?.(backend);
   const measured = backend.measureSlack();
   // Without the estimate, the first write to a store that has room could raise NOSPACE.
   if (backend.sizeBytes() > (settings.quotaBytes ?? Infinity) / 2) await measured;

@@ -1,5 +1,10 @@
 import { limits } from '../config/limits.ts';
 import {
+  checksumBytes,
+  historyRoom,
+  indexRoom,
+} from '../storage/backend/checksums/record-checksum.ts';
+import {
   bodyBytes,
   nodeBytesMax,
   nodeHeadBytes,
@@ -14,8 +19,8 @@ import { KeyValueOffsets } from './mvcc/key-value.ts';
 import { historyKeyBytes, parseEtcdRevisionKey } from './mvcc/revision.ts';
 
 /** Typical sizes: a history record's pointers to older versions, and a key's index record. */
-const pointerBytes = 8;
-const indexRecordBytes = 14;
+const pointerBytes = 8 + historyRoom.bytes;
+const indexRecordBytes = 14 + indexRoom.bytes;
 const leaseIdBytes = 8;
 /** Leaves of all tables but the history keep an eighth free; branch pages add a few percent. */
 const leafFill = 7 / 8;
@@ -54,11 +59,11 @@ export async function estimateStoreBytes(
         // A key is counted at its first version that the database has.
         if (found.version === 1 || main <= compactRevision) {
           others.add(keyBytes, indexRecordBytes);
-          if (found.lease !== 0n) others.add(leaseIdBytes + keyBytes, 0);
+          if (found.lease !== 0n) others.addWithChecksum(leaseIdBytes + keyBytes, 0);
           heldBytes += (found.lease === 0n ? 1 : 2) * (keyBytes + heldBytesPerKey);
         }
       } else {
-        others.add(valueStart - keyStart, end - valueStart);
+        others.addWithChecksum(valueStart - keyStart, end - valueStart);
         spilled.add(valueStart - keyStart, end - valueStart);
       }
       stepBytes += end - keyStart;
@@ -76,6 +81,11 @@ export async function estimateStoreBytes(
 class Pages {
   count = 0;
   #roomBytes = 0;
+
+  addWithChecksum(keyBytes: number, valueBytes: number): void {
+    this.add(keyBytes, valueBytes);
+    this.add(1 + keyBytes, checksumBytes);
+  }
 
   add(keyBytes: number, valueBytes: number): void {
     const isBig = nodeHeadBytes + keyBytes + valueBytes > nodeBytesMax;

@@ -84,6 +84,7 @@ const oursAlone = [
   'readyz-timeout',
   'drain-when-unhealthy',
   'compare-members-time',
+  'store-check-interval',
   'read-threads',
   'memory-controller',
   'prefix-quota-file',

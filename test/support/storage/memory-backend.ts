@@ -15,6 +15,9 @@ import {
   type ReadTxn,
   type WriteTxn,
 } from '../../../src/etcd/storage/backend/backend.ts';
+import { mismatchText } from '../../../src/etcd/storage/backend/checksums/damage.ts';
+import { holeOfTable, sumText, Tally } from '../../../src/etcd/storage/backend/checksums/tally.ts';
+import type { WalkOptions } from '../../../src/etcd/storage/backend/replaceable-backend.ts';
 import type { ValueRef } from '../../../src/etcd/storage/backend/value-ref.ts';
 
 /** Sorted by key. Never changed in place once it is shared with a pin or a checkpoint. */
@@ -116,6 +119,21 @@ export class MemoryBackend implements CommittingBackend {
     this.#atCheckpoint = reached;
   }
 
+  /** What a walk of lmdb's file does, without the pages. */
+  async walk({ only, pause, found }: WalkOptions): Promise<void> {
+    const [tables, tally] = [this.tables(), new Tally()];
+    for (const bucket of only ?? buckets) {
+      await pause();
+      for (const [key, value] of tables[bucket]) {
+        const isIntact = tally.add(bucket, key, 0, key.length, value, 0, value.length);
+        if (!isIntact) found({ finding: mismatchText(bucket, key) });
+      }
+    }
+    for (const bucket of tally.mismatches(only)) {
+      found({ finding: sumText(bucket), hole: holeOfTable(bucket), totalOf: bucket });
+    }
+  }
+
   copyTo(_dir?: string): Promise<void> {
     return Promise.reject(new Error('there is no file to copy'));
   }
@@ -192,7 +210,7 @@ class MemoryTxn implements WriteTxn, PinnedRead {
     const table = this.#tables()[bucket];
     const found = table.slice(position(table, from), to && position(table, to));
     if (options?.reverse === true) found.reverse();
-    for (const [key, value] of found.slice(0, options?.limit)) {
+    for (const [key, value] of found.slice(options?.offset).slice(0, options?.limit)) {
       const entry = [Uint8Array.from(key), Uint8Array.from(value)] as const;
       if (options?.isBorrowed === true) {
         for (const bytes of borrowed) bytes.fill(0xee);

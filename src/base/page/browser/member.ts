@@ -157,7 +157,7 @@ function factsOf(picture: MemberPageData): readonly (readonly [string, string])[
   return [
     ['Revision', countText(picture.revision)],
     ['Compacted up to', compactRevision > 0 ? countText(compactRevision) : 'never'],
-    ['Keys', countText(picture.keys)],
+    ['Keys', picture.keys === undefined ? 'unknown' : countText(picture.keys)],
     ['Leases', countText(picture.leases)],
     ['Watchers here', countText(picture.watchers)],
     ['Database in use', `${humanBytes(databaseInUseBytes)}${quota}`],

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import { memoryShare } from '../../../base/system/memory-share.ts';
-import { EtcdError } from '../../../proto/errors.ts';
+import { DamageError, EtcdError } from '../../../proto/errors.ts';
 import type { RequestOp } from '../../../proto/generated/etcdserverpb.ts';
 import { limits } from '../../config/limits.ts';
 import type { Caller, Cancelable } from '../../consensus/caller.ts';
@@ -20,7 +20,10 @@ type CostlyWritesOptions = {
   /** Undefined without `--prefix-quota-file`. */
   readonly prefixes: PrefixGuard | undefined;
   readonly sharing: Sharing;
-  readonly store: () => Pick<MvccStore, 'estimateKeyVisits'>;
+  readonly store: () => Pick<MvccStore, 'estimateKeyVisits' | 'checkWrite'>;
+  /** Set while this member sends its clients elsewhere. */
+  readonly refusal: () => Error | undefined;
+  readonly electionTimeoutMs: number;
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
 };
@@ -29,6 +32,8 @@ type CostlyWritesOptions = {
 const bytesPerKey = 512;
 /** The memory of a waiting call besides its keys and values. */
 const requestBytesMin = 4 * 1024;
+/** A refused write looks this often for a drain, within two election timeouts. */
+const drainLooks = 20;
 
 /**
  * Admission control for writes that are large or visit many keys: they queue fairly, and only a few
@@ -79,8 +84,45 @@ export class CostlyWrites {
     this.#waitFor(entered, job, bytes).then(propose, (error: unknown) => caller.failed(error));
   }
 
-  /** Quotas are checked after the queue, so that waiting writes do not add to an overshoot. */
+  /** Refuses a write that needs a damaged record, which this member could not apply. */
   #propose(
+    request: Write & DecodedRequest,
+    bytes: number,
+    call: ServiceCall,
+    caller: Caller<Answer>,
+  ): void {
+    const { access, store } = this.#options;
+    let checked: Promise<void> | undefined;
+    try {
+      const job = () => new Job(access.clientOf(call), () => 'a write');
+      checked = store().checkWrite(request, access.isEnabled, job);
+    } catch (error) {
+      checked = Promise.reject(error);
+    }
+    if (checked === undefined) return this.#admit(request, bytes, call, caller);
+    checked
+      .then(
+        () => this.#admit(request, bytes, call, caller),
+        (error) => this.#refuse(error),
+      )
+      .catch((error: unknown) => caller.failed(error));
+  }
+
+  /**
+   * A member that has just found damage is about to drain, if another one serves. Clients repeat a
+   * write after that refusal, and after no other.
+   */
+  async #refuse(error: unknown): Promise<never> {
+    const { clock, refusal, electionTimeoutMs } = this.#options;
+    if (!(error instanceof DamageError && error.hasOtherCopies)) throw error;
+    for (let look = 0; look < drainLooks && refusal() === undefined; look++) {
+      await clock.after((2 * electionTimeoutMs) / drainLooks);
+    }
+    throw refusal() ?? error;
+  }
+
+  /** Quotas are checked after the queue, so that waiting writes do not add to an overshoot. */
+  #admit(
     request: Write & DecodedRequest,
     bytes: number,
     call: ServiceCall,

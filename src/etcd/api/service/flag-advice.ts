@@ -1,5 +1,7 @@
 /** The flags that a replica's member lacks to serve its source's clients after a promotion. */
+
 import { utf8Bytes } from '../../../base/bytes.ts';
+import { unlessDamaged } from '../../../proto/errors.ts';
 import { decodeRangeRequest } from '../../../proto/generated/etcdserverpb.ts';
 import type { ReplicaRecord } from '../../../proto/generated/replicapb.ts';
 import type { Config } from '../../config/config.ts';
@@ -37,7 +39,7 @@ export function flagAdvice(
     store.compactRevision > 0 &&
     config.autoCompaction.kind === 'off' &&
     !store.isLoading &&
-    store.range(kubernetesKey).count === 0
+    unlessDamaged(() => store.range(kubernetesKey).count) === 0
   )
     advice.push(
       "the source's history is compacted, but this replica will not compact after its promotion: " +

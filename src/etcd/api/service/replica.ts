@@ -16,6 +16,7 @@ import { limits } from '../../config/limits.ts';
 import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import { replayCost } from '../../state/alarm/quota.ts';
 import type { AuthStore } from '../../state/auth/auth-store.ts';
+import type { MvccStore } from '../../state/mvcc/store.ts';
 import type { ReplicaRole } from '../../state/replica/replica-role.ts';
 import { type Access, inNameOf, type ServiceCall } from './access.ts';
 import type { SpaceGuard } from './space-guard.ts';
@@ -29,7 +30,7 @@ type ReplicaServiceOptions = {
   readonly role: () => ReplicaRole;
   readonly unsureLeases: () => readonly bigint[];
   readonly flagAdvice: (record: ReplicaRecord) => string[];
-  readonly store: () => { readonly currentRevision: number; readonly compactRevision: number };
+  readonly store: () => Pick<MvccStore, 'currentRevision' | 'compactRevision' | 'checkWrite'>;
   readonly storeBytes: () => number;
 };
 
@@ -55,7 +56,7 @@ export class ReplicaService {
   }
 
   async replay({ sourceId, steps }: ReplayRequest, call: ServiceCall): Promise<Answer> {
-    const { access, space } = this.#options;
+    const { access, space, store } = this.#options;
     const record = this.#record();
     if (sourceId !== record.sourceId) {
       const ids = `${formatId(record.sourceId)}, not of ${formatId(sourceId)}`;
@@ -66,6 +67,8 @@ export class ReplicaService {
     await this.#waitForHold(steps, call);
     if (this.#record().promotion !== undefined) return this.#answer();
     await space.ensureSpace(steps.reduce((sum, step) => sum + replayCost(step), 0));
+    const checks = steps.flatMap((replay) => store().checkWrite({ replay }) ?? []);
+    if (checks.length > 0) await Promise.all(checks);
     await Promise.all(steps.map((replay) => access.propose({ replay }, call)));
     return this.#answer();
   }

@@ -5,7 +5,7 @@ import type { Log } from '../../../base/log.ts';
 import { causesOf } from '../../../base/text/error-text.ts';
 import { formatId } from '../../../proto/ids.ts';
 import { Membership } from '../../state/membership/membership.ts';
-import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import { openStore } from '../../storage/backend/checksums/open-store.ts';
 import { type DataDir, stateFolderName } from '../../storage/data-dir/data-dir.ts';
 import { hasEtcdDatabase, keepEtcdOut, letEtcdIn } from '../../storage/data-dir/etcd-database.ts';
 import type { Disk } from '../../storage/file-system/disk.ts';
@@ -198,7 +198,7 @@ function tellWayBack(
  */
 async function converted({ dir, disk, log }: ConversionOptions): Promise<Converted> {
   if (!(await dir.hasState(disk))) return { members: 0, clusterVersion: undefined };
-  const state = await LmdbBackend.open({ dir: await dir.currentState(disk), disk, log });
+  const state = await openStore({ dir: await dir.currentState(disk), disk, log });
   try {
     const membership = Membership.load(state.latest);
     return { members: membership.members().length, clusterVersion: membership.clusterVersion };

@@ -1,7 +1,7 @@
 import { emptyBytes, utf8Text } from '../../../base/bytes.ts';
 import type { Applied } from '../../state/apply/applied-index.ts';
 import { mainOf } from '../../state/mvcc/revision.ts';
-import type { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import type { Store } from '../../storage/backend/checksums/checked-backend.ts';
 import type { BboltFile } from '../../storage/snap/bbolt-reader.ts';
 
 /** The last log entry applied to an etcd database. The term is 0 before etcd 3.5. */
@@ -10,7 +10,7 @@ export function positionOf(file: BboltFile): Applied {
 }
 
 /** 1 in an empty store. */
-export function newestRevision(backend: LmdbBackend): number {
+export function newestRevision(backend: Store): number {
   const last = backend.latest.range('history', emptyBytes, undefined, { reverse: true, limit: 1 });
   for (const [key] of last) return mainOf(key);
   return 1;

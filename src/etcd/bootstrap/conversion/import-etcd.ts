@@ -8,7 +8,7 @@ import { quotaAfterConversion } from '../../state/alarm/quota.ts';
 import { readApplied } from '../../state/apply/applied-index.ts';
 import { fillState } from '../../state/fill-state.ts';
 import { Membership } from '../../state/membership/membership.ts';
-import type { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import type { Store } from '../../storage/backend/checksums/checked-backend.ts';
 import { stateFolderName } from '../../storage/data-dir/data-dir.ts';
 import { DbRefusal } from '../../storage/data-dir/refusal.ts';
 import { copyFile } from '../../storage/file-system/copy-file.ts';
@@ -150,7 +150,7 @@ async function copySegments(
 
 async function replay(
   { dataDir, leaseTtlSecondsMin, learnersMax, isToStart, log }: EtcdSource,
-  backend: LmdbBackend,
+  backend: Store,
   walDir: string,
 ): Promise<Imported> {
   await repairMembers({ dataDir, walDir, log }, backend);

@@ -20,7 +20,7 @@ import { effectiveRoster } from '../../state/membership/roster.ts';
 import { readStorageVersion } from '../../state/membership/storage-version.ts';
 import { applyMembers, storeV2Of } from '../../state/snapshot-members.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
-import type { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import type { Store } from '../../storage/backend/checksums/checked-backend.ts';
 import { readWholeFile } from '../../storage/file-system/disk.ts';
 import { nodeDisk } from '../../storage/file-system/node-disk.ts';
 import { parseSnapFileBytes, snapFileName } from '../../storage/snap/snap-file.ts';
@@ -43,7 +43,7 @@ type LogSource = {
  * its newest snapshot file and the log after it (see membership/roster.ts). A restored directory
  * gets the same whatever its version, because etcdctl 3.4 puts no members into the database.
  */
-export async function repairMembers(source: LogSource, backend: LmdbBackend): Promise<void> {
+export async function repairMembers(source: LogSource, backend: Store): Promise<void> {
   const { walDir, log } = source;
   const { index } = readApplied(backend.latest);
   const markers = await Wal.readSnapshots(walDir, index, nodeDisk);

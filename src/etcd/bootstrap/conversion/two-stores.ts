@@ -12,7 +12,7 @@ import {
   subOf,
 } from '../../state/mvcc/revision.ts';
 import type { Bucket, ReadTxn } from '../../storage/backend/backend.ts';
-import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import { openStore } from '../../storage/backend/checksums/open-store.ts';
 import { type DataDir, indexOfState } from '../../storage/data-dir/data-dir.ts';
 import { DbRefusal } from '../../storage/data-dir/refusal.ts';
 import type { Disk } from '../../storage/file-system/disk.ts';
@@ -29,7 +29,7 @@ type Parts = { readonly dir: DataDir; readonly disk: Disk; readonly log: Log };
  */
 export async function chooseStore({ dir, disk, log }: Parts): Promise<'state' | 'etcd'> {
   const path = await dir.currentState(disk);
-  const state = await LmdbBackend.open({ dir: path, disk, log });
+  const state = await openStore({ dir: path, disk, log });
   try {
     return await withBbolt(dir.etcdDatabase, (file) => choose(dir, state.latest, file, log));
   } catch (error) {
@@ -56,7 +56,7 @@ export async function compareWithEtcd(
     const { index } = positionOf(file);
     // A state that started empty belongs to another cluster.
     if (madeFrom === 0 || index <= madeFrom) return 'none';
-    const state = await LmdbBackend.open({ dir: path, disk, log });
+    const state = await openStore({ dir: path, disk, log });
     try {
       if (hasNewestOfEtcd(state.latest, file)) return 'none';
       return index > readApplied(state.latest).index ? 'newer' : 'older';

@@ -17,6 +17,7 @@ import {
 } from '../../state/mvcc/revision.ts';
 import { versionAt } from '../../state/mvcc/version-walk.ts';
 import type { Entry, ReadTxn } from '../../storage/backend/backend.ts';
+import { indexRoom, withRoom } from '../../storage/backend/checksums/record-checksum.ts';
 import { isAttached, leaseIdBytes } from '../../storage/backend/lease-keys.ts';
 import { type Findings, printable } from './findings.ts';
 
@@ -322,7 +323,8 @@ class KeysCheck {
 function indexRecordProblem(bytes: Uint8Array): string | undefined {
   try {
     update.read(bytes);
-    if (update.main > 0 && equalBytes(update.encode(), bytes)) return undefined;
+    const fields = (record: Uint8Array) => withRoom('index', record).subarray(0, -indexRoom.bytes);
+    if (update.main > 0 && equalBytes(fields(update.encode()), fields(bytes))) return undefined;
   } catch {
     // Reported below.
   }

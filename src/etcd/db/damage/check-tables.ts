@@ -26,9 +26,9 @@ export type TableStats = KeyStats & {
 };
 
 /** Checks that the file is a whole store of our format, with all tables. */
-export function checkLayout(reads: LmdbReads, findings: Findings): void {
+export function checkLayout(reads: LmdbReads, findings: Findings, hasChecksums: boolean): void {
   for (const name of buckets) {
-    if (reads.root(name) !== undefined) continue;
+    if (reads.root(name) !== undefined || (name === 'checksums' && !hasChecksums)) continue;
     findings.damage('table', { table: name }, 'there is no such table');
   }
   for (const name of reads.tables) {

@@ -116,7 +116,7 @@ function checkState(file: LmdbFile, findings: Findings, progress: Progress): Sta
   const isWhole = !findings.isDamaged;
   // Damaged pages are already reported, so the table checks skip them.
   const reads = new LmdbReads(file, newest, { onDamage: () => {} });
-  checkLayout(reads, findings);
+  checkLayout(reads, findings, file.hasChecksums);
   const entries = ['index', 'index_long', 'history'].reduce(
     (sum, table) => sum + (reads.root(table)?.entries ?? 0),
     0,

@@ -1,3 +1,5 @@
+import type { Severity } from '../../storage/backend/lmdb/page-uses.ts';
+
 /** The location of a problem, as far as it is known. */
 export type FindingLocation = {
   readonly file?: string;
@@ -6,12 +8,6 @@ export type FindingLocation = {
   /** A table key or client key, in printable form. */
   readonly key?: string;
 };
-
-/**
- * `damage`: data is lost or would be served incorrectly. `waste`: no data is lost, but space is
- * leaked or a file is left over.
- */
-export type Severity = 'damage' | 'waste';
 
 export type Finding = {
   readonly severity: Severity;

@@ -1,4 +1,5 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import type { Read } from '../../storage/backend/lmdb/file-mapping.ts';
 import { type KeyBounds, type Meta, readMeta } from '../../storage/backend/lmdb/lmdb-page.ts';
 import { metaBytes, pageBytes } from '../../storage/backend/lmdb/prepare-file.ts';
 
@@ -28,13 +29,16 @@ export class LmdbFile {
   /** The readable meta records, newest first. */
   readonly metas: readonly Meta[];
   readonly metaProblems: readonly string[];
+  /** As the checkpoint says. */
+  readonly hasChecksums: boolean;
   readonly #fd: number;
   readonly #metaPages: Buffer;
   #young = new Map<number, Buffer>();
   #old = new Map<number, Buffer>();
 
   /** Pass a checkpoint's `metaPages` to use them instead of the file's own. */
-  constructor(path: string, metaPages?: Uint8Array) {
+  constructor(path: string, metaPages?: Uint8Array, hasChecksums = false) {
+    this.hasChecksums = hasChecksums;
     this.path = path;
     this.#fd = openSync(path, 'r');
     this.sizeBytes = fstatSync(this.#fd).size;
@@ -48,6 +52,8 @@ export class LmdbFile {
       .flatMap((meta) => (typeof meta === 'string' ? [] : [meta]))
       .sort((a, b) => b.transaction - a.transaction);
   }
+
+  readonly read: Read = (...where) => readSync(this.#fd, ...where);
 
   get pageCount(): number {
     return Math.floor(this.sizeBytes / pageBytes);

@@ -3,6 +3,7 @@ import type { Bucket, Entry, RangeOptions, ReadTxn } from '../../storage/backend
 import {
   childAt,
   childBounds,
+  depthMax,
   headerBytes,
   isLeaf,
   type KeyBounds,
@@ -21,15 +22,12 @@ import {
   rootBytes,
   type TreeRoot,
   tableNameAt,
+  tablesName,
   valueLengthAt,
   valueStartAt,
 } from '../../storage/backend/lmdb/lmdb-page.ts';
 import type { ValueRef } from '../../storage/backend/value-ref.ts';
 import { DamagedPage, type LmdbFile } from './lmdb-file.ts';
-
-/** lmdb's own bound for the depth of a tree. */
-export const depthMax = 32;
-export const tablesName = 'table of tables';
 
 export type ReadsOptions = {
   /** Called for unreadable data, which is then skipped. Without it `DamagedPage` is thrown. */
@@ -45,7 +43,7 @@ export type SkippedElements = {
 };
 
 /** A page that another one refers to. */
-export type ChildPage = KeyBounds & { readonly number: number; readonly depth: number };
+type ChildPage = KeyBounds & { readonly number: number; readonly depth: number };
 
 type Leaf = { readonly number: number; readonly page: Buffer };
 
@@ -169,7 +167,7 @@ export class LmdbReads implements ReadTxn {
   #orderedPage(below: ChildPage): Buffer {
     try {
       const page = this.#nodePage(below.number, below.depth);
-      const problem = keyOrderProblem(page, below, compareBytes);
+      const problem = keyOrderProblem(page, below);
       if (problem !== undefined) throw new DamagedPage(below.number, problem);
       return page;
     } catch (error) {
@@ -241,7 +239,7 @@ export class LmdbReads implements ReadTxn {
 }
 
 /** Reads the value of a `bigData` node from its overflow pages. */
-export function readOverflow(file: LmdbFile, page: Buffer, node: number): Uint8Array {
+function readOverflow(file: LmdbFile, page: Buffer, node: number): Uint8Array {
   const length = valueLengthAt(page, node);
   const ref = overflowAt(page, node);
   const problem = overflowProblem(file.pages(ref.page, 1), ref, length);

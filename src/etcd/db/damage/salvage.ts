@@ -1,11 +1,14 @@
-import { compareBytes } from '../../../base/bytes.ts';
+import { compareBytes, utf8Bytes } from '../../../base/bytes.ts';
 import { noProgress, type Progress } from '../../../base/progress.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
 import { plural } from '../../../base/text/plural.ts';
 import { limits } from '../../config/limits.ts';
 import { importBuckets } from '../../state/apply/state-import.ts';
+import { rootName } from '../../state/auth/auth-info.ts';
+import { writeEnabled } from '../../state/auth/auth-record.ts';
 import { mayHoldOrphans, skipOrphanSweep } from '../../state/mvcc/compaction.ts';
 import { isTombstone, keyValueOf } from '../../state/mvcc/history-record.ts';
+import { keyOf } from '../../state/mvcc/key-value.ts';
 import { etcdRevisionKey, historyKeyBytes, mainOf, subOf } from '../../state/mvcc/revision.ts';
 import {
   type Backend,
@@ -14,6 +17,14 @@ import {
   buckets,
   derivedBuckets,
 } from '../../storage/backend/backend.ts';
+import { mismatchText } from '../../storage/backend/checksums/damage.ts';
+import {
+  isInline,
+  isIntact,
+  keyCrcOf,
+  matchesSide,
+  sideKey,
+} from '../../storage/backend/checksums/record-checksum.ts';
 import type { Meta } from '../../storage/backend/lmdb/lmdb-page.ts';
 import { partialKey, partialMark } from '../../storage/backend/write-behind/commit-parts.ts';
 import { DbRefusal } from '../../storage/data-dir/refusal.ts';
@@ -33,6 +44,8 @@ export type Loss = {
 /** Further losses are only counted. */
 const lossesDescribedMax = 100;
 const entriesPerStep = 500;
+/** The new store makes its own checksums. */
+export const copiedBuckets = buckets.filter((name) => name !== 'checksums');
 
 export type SalvagePlan = {
   /** Tables to leave empty. */
@@ -94,6 +107,7 @@ class Salvage {
   readonly #knownPages = new Set<number>();
   /** Set for a partial state, whose later history belongs to entries that the log replays. */
   readonly #wholeUpTo: Uint8Array | undefined;
+  readonly #hasChecksums: boolean;
   #unreadable = 0;
 
   constructor(
@@ -103,6 +117,7 @@ class Salvage {
     backend: Backend,
     options: SalvageOptions,
   ) {
+    this.#hasChecksums = file.hasChecksums;
     this.#plan = plan;
     this.#backend = backend;
     this.#options = options;
@@ -131,7 +146,7 @@ class Salvage {
       throw new DbRefusal('a commit is only partly in the file: run surgery rebuild-derived first');
     }
     this.#beginCounting();
-    for (const name of buckets) {
+    for (const name of copiedBuckets) {
       if (rebuilds && (name === 'history' || derivedBuckets.includes(name))) continue;
       if (cleared.includes(name)) this.#clear(name);
       else await this.#copy(name);
@@ -139,6 +154,15 @@ class Salvage {
     if (rebuilds) await this.#rebuild();
     this.#backend.write((txn) => {
       txn.delete('local', partialKey);
+      // A store that has lost the record of its authentication must not come back open to all.
+      const hasRoot = txn.get('authUsers', utf8Bytes(rootName)) !== undefined;
+      if (
+        hasRoot &&
+        this.#losses.some((loss) => loss.table === 'auth') &&
+        !cleared.includes('auth')
+      ) {
+        writeEnabled(txn, true);
+      }
       if ('index' in this.#lostEntries || 'index_long' in this.#lostEntries) skipOrphanSweep(txn);
     });
     await this.#backend.checkpoint();
@@ -151,7 +175,7 @@ class Salvage {
 
   #beginCounting(): void {
     const { cleared, rebuilds } = this.#plan;
-    const copied = buckets.filter((name) => {
+    const copied = copiedBuckets.filter((name) => {
       return !cleared.includes(name) && !(rebuilds && derivedBuckets.includes(name));
     });
     const total = copied.reduce((sum, name) => sum + (this.#reads.root(name)?.entries ?? 0), 0);
@@ -179,7 +203,7 @@ class Salvage {
           if (next.done === true) return;
           const [key, value] = next.value;
           this.#options.progress.advance(1);
-          if (!this.#isKey(table, key)) continue;
+          if (!this.#isKey(table, key) || !this.#isIntact(table, key, value)) continue;
           copied += 1;
           // The backend has written the format itself.
           if (table === 'local') txn.put(table, key, value);
@@ -216,6 +240,7 @@ class Salvage {
         copied();
         continue;
       }
+      if (!this.#isIntact('history', key, record)) continue;
       const problem = recordProblem(key, record);
       if (problem === undefined) {
         copied();
@@ -227,6 +252,20 @@ class Salvage {
       const message = `record ${printable(key)}: ${problem}`;
       this.#lose({ table: 'history', page: undefined, message });
     }
+  }
+
+  /** A damaged record would get a new checksum in the copy, and nothing would find it again. */
+  #isIntact(table: Bucket, key: Uint8Array, value: Uint8Array): boolean {
+    if (!this.#hasChecksums) return true;
+    const side = isInline(table) ? undefined : this.#reads.get('checksums', sideKey(table, key));
+    const isRight = isInline(table)
+      ? isIntact(table, keyCrcOf(key), value, 0, value.length)
+      : side !== undefined && matchesSide(key, value, side);
+    if (isRight) return true;
+    this.#unreadable += 1;
+    const message = mismatchText(table, key) + (table === 'history' ? ownerOf(value) : '');
+    this.#lose({ table, page: undefined, message });
+    return false;
   }
 
   #isKey(table: string, key: Uint8Array): boolean {
@@ -242,6 +281,15 @@ class Salvage {
 
   #lose(loss: Loss): void {
     if (this.#losses.length < lossesDescribedMax) this.#losses.push(loss);
+  }
+}
+
+/** The key of a damaged history record, as far as it can be read. */
+function ownerOf(record: Uint8Array): string {
+  try {
+    return `; it seems to be a version of ${printable(keyOf(keyValueOf(record)))}`;
+  } catch {
+    return '';
   }
 }
 

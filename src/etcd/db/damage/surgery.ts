@@ -4,9 +4,9 @@ import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { silentLog } from '../../../base/log.ts';
 import { plural } from '../../../base/text/plural.ts';
 import type { Flag } from '../../../command-line/flag-values.ts';
-import { type Bucket, buckets } from '../../storage/backend/backend.ts';
+import { type Bucket } from '../../storage/backend/backend.ts';
+import { openStore } from '../../storage/backend/checksums/open-store.ts';
 import { writeCheckpoint } from '../../storage/backend/lmdb/checkpoint-file.ts';
-import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
 import type { Meta } from '../../storage/backend/lmdb/lmdb-page.ts';
 import {
   checkpointName,
@@ -32,7 +32,7 @@ import { checkDir, checkResult } from './check.ts';
 import { Findings } from './findings.ts';
 import type { LmdbFile } from './lmdb-file.ts';
 import { LmdbReads, type SkippedElements } from './lmdb-reads.ts';
-import { type SalvagePlan, type SalvageResult, salvage } from './salvage.ts';
+import { copiedBuckets, type SalvagePlan, type SalvageResult, salvage } from './salvage.ts';
 
 const outputFlag = textFlag(
   'output',
@@ -86,8 +86,8 @@ const clearTable: DbCommand = {
   flags: [outputFlag, walDirFlag, metaFlag, skipFlag],
   run: async (call) => {
     const name = operand(call, 1);
-    const table = buckets.find((known) => known === name);
-    if (table === undefined) throw new DbRefusal(`TABLE is one of ${buckets.join(', ')}`);
+    const table = copiedBuckets.find((known) => known === name);
+    if (table === undefined) throw new DbRefusal(`TABLE is one of ${copiedBuckets.join(', ')}`);
     const cleared: Bucket[] = [table];
     await salvageInto(call, { cleared, cut: undefined, rebuilds: false });
   },
@@ -172,7 +172,8 @@ function withoutSilentLoss(
 ): SalvageResult {
   if (salvaged.unreadable === 0 || skips) return salvaged;
   const [first] = salvaged.losses;
-  const where = first === undefined ? '' : ` (table ${first.table}, page ${first.page})`;
+  const page = first?.page === undefined ? '' : `, page ${first.page}`;
+  const where = first === undefined ? '' : ` (table ${first.table}${page})`;
   throw new DbRefusal(
     `${plural(salvaged.unreadable, 'page or record', 'pages or records')} ` +
       `cannot be read${where}: ${howToSkip} leaves them out`,
@@ -186,7 +187,7 @@ async function salvageState(
   plan: SalvagePlan,
   state: string,
 ): Promise<SalvageResult> {
-  const backend = await LmdbBackend.open({ dir: state, disk: nodeDisk, log: silentLog });
+  const backend = await openStore({ dir: state, disk: nodeDisk, log: silentLog });
   try {
     return await salvage(file, meta, plan, backend, { yieldToLoop, progress });
   } finally {
@@ -263,6 +264,7 @@ function previousOf(file: LmdbFile): Meta | undefined {
 
 /** Writes `meta` to both meta pages and to the checkpoint. */
 async function revertTo(file: LmdbFile, meta: Meta, state: string): Promise<void> {
+  const { hasChecksums } = file;
   const path = join(state, dataName);
   const metaPages = Buffer.alloc(metaBytes);
   await copyFile(nodeDisk, file.path, path);
@@ -277,7 +279,11 @@ async function revertTo(file: LmdbFile, meta: Meta, state: string): Promise<void
   } finally {
     await handle.close();
   }
-  await writeCheckpoint(nodeDisk, state, checkpointName, { isWhole: false, metaPages });
+  await writeCheckpoint(nodeDisk, state, checkpointName, {
+    isWhole: false,
+    metaPages,
+    hasChecksums,
+  });
 }
 
 async function printOutcome(

@@ -12,7 +12,7 @@ import { fillState, writePosition } from '../../state/fill-state.ts';
 import { clusterIdFor, type Member } from '../../state/membership/member.ts';
 import { Membership } from '../../state/membership/membership.ts';
 import { repairPromotions } from '../../state/membership/roster.ts';
-import type { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import type { Store } from '../../storage/backend/checksums/checked-backend.ts';
 import { DbRefusal } from '../../storage/data-dir/refusal.ts';
 import { nodeDisk } from '../../storage/file-system/node-disk.ts';
 import type { BboltFile } from '../../storage/snap/bbolt-reader.ts';
@@ -53,7 +53,7 @@ export async function importSnapshot(source: SnapshotSource, dir: NewDataDir): P
       throw new DbRefusal(`${source.path} does not record its applied index: restore it`);
     }
     const options = { path: dir.statePath(at.index), disk: nodeDisk, log: source.log, signal };
-    const change = (backend: LmdbBackend): Found => identify(source, backend, at);
+    const change = (backend: Store): Found => identify(source, backend, at);
     const buckets = withProgress(file, file, source.progress);
     return { position: at, found: await fillState(options, buckets, change) };
   };
@@ -65,7 +65,7 @@ export async function importSnapshot(source: SnapshotSource, dir: NewDataDir): P
   return { memberId, clusterId, revision, appliedIndex: position.index };
 }
 
-function identify(source: SnapshotSource, backend: LmdbBackend, position: Position): Found {
+function identify(source: SnapshotSource, backend: Store, position: Position): Found {
   backend.write(repairPromotions);
   const membership = Membership.load(backend.latest);
   const members = membership.members();

@@ -21,8 +21,8 @@ import { scheduledCompactKey } from '../../state/mvcc/compaction.ts';
 import { etcdRevisionKey, parseEtcdRevisionKey } from '../../state/mvcc/revision.ts';
 import { replicaKey } from '../../state/replica/replica-role.ts';
 import type { WriteTxn } from '../../storage/backend/backend.ts';
+import type { Store } from '../../storage/backend/checksums/checked-backend.ts';
 import { attachedLeases } from '../../storage/backend/lease-keys.ts';
-import type { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
 import { DbRefusal, ExitCode } from '../../storage/data-dir/refusal.ts';
 import { nodeDisk } from '../../storage/file-system/node-disk.ts';
 import type { BboltFile } from '../../storage/snap/bbolt-reader.ts';
@@ -239,7 +239,7 @@ async function fill(
   const index = members.length;
   return await withBbolt(operand(call, 0), async (file) => {
     const source = new RestoredBuckets(file, changes);
-    const change = async (backend: LmdbBackend): Promise<number> => {
+    const change = async (backend: Store): Promise<number> => {
       const { rootPassword: password, from } = changes;
       if (from !== undefined) backend.write((txn) => restoreAccess(txn, from.access, changes.bump));
       const bump = from === undefined ? changes.bump : 0;
@@ -282,7 +282,7 @@ function copyAttachedLeases(file: BboltFile, txn: WriteTxn): void {
 }
 
 /** Only a seed makes a replica. The source's alarms would block it, and nothing would lift them. */
-function setRole(backend: LmdbBackend, seed: Seed | undefined): void {
+function setRole(backend: Store, seed: Seed | undefined): void {
   if (seed === undefined) return backend.write((txn) => txn.delete('meta', replicaKey));
   if (backend.sizeBytes() > seededShareMax * seed.quotaBytes)
     throw new QuotaTooSmall(backend.sizeBytes());

@@ -2,7 +2,7 @@ import { assert, broken } from '../../../base/assert.ts';
 import { emptyBytes } from '../../../base/bytes.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { EtcdError, ReplicaError, StatusError } from '../../../proto/errors.ts';
+import { DamageError, EtcdError, ReplicaError, StatusError } from '../../../proto/errors.ts';
 import {
   type AlarmRequest,
   AlarmRequest_AlarmAction,
@@ -23,13 +23,18 @@ import { type RequestTiming, untimed } from '../../telemetry/timing/timing.ts';
 import { hasSpace, leaseGrantCost, putCost, replayCost, txnCost } from '../alarm/quota.ts';
 import type { Member } from '../membership/member.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
+import { PrefetchKeys } from '../mvcc/prefetch-keys.ts';
 import type { ReadSteps } from '../mvcc/sliced-read.ts';
 import type { Change } from '../mvcc/store.ts';
 import { type Applied, readApplied, writeApplied } from './applied-index.ts';
 import { checkProposer } from './auth.ts';
 import { ApplyContext } from './context.ts';
-import { confChangeIn, decodeRequest, UnreadableEntryError } from './entry-request.ts';
-import { PrefetchKeys } from './prefetch-keys.ts';
+import {
+  confChangeIn,
+  decodeRequest,
+  maybeDecodeRequest,
+  UnreadableEntryError,
+} from './entry-request.ts';
 import { deletionOf } from './replica.ts';
 import { applyRequest, type RequestEffect, stepsOf } from './request.ts';
 import type { State } from './state.ts';
@@ -175,7 +180,8 @@ export class Applier {
   readAhead(entries: readonly Entry[]): Promise<void> | undefined {
     const { ahead } = this.#state.store;
     if (!ahead.isWorthwhile) return undefined;
-    const { keys, valued, ranges, leases } = new PrefetchKeys(entries);
+    const requests = entries.flatMap((entry) => maybeDecodeRequest(entry) ?? []);
+    const { keys, valued, ranges, leases } = new PrefetchKeys(requests);
     return ahead.all(keys, valued, ranges, leases);
   }
 
@@ -461,6 +467,8 @@ function isLong(batch: Batch, request: InternalRaftRequest, { requestId }: Appli
 /** The outcome of a rejected request. Any other error is thrown again. */
 function rejection({ write, index }: ApplyContext, error: unknown): Outcome {
   if (!(error instanceof EtcdError) && !(error instanceof StatusError)) throw error;
+  // The other members apply the entry, so this one may not refuse it.
+  if (error instanceof DamageError) throw error;
   if (write.hasChanged) throw broken(`refused entry ${index} changed something`);
   return { kind: 'error', error };
 }

@@ -1,8 +1,14 @@
 import type { Steps } from '../../../base/steps.ts';
-import { MemoryLimitError, responseTooLarge, StatusError } from '../../../proto/errors.ts';
+import {
+  DamageError,
+  MemoryLimitError,
+  responseTooLarge,
+  StatusError,
+} from '../../../proto/errors.ts';
 import type { Encoded } from '../../../proto/kv-response.ts';
 import type { RangeQuery } from '../mvcc/read-point.ts';
 import type { RangeResult } from '../mvcc/read-view.ts';
+import type { Revision } from '../mvcc/revision.ts';
 import type { ReadSteps } from '../mvcc/sliced-read.ts';
 import type { MvccWriteTxn } from '../mvcc/write-txn.ts';
 import type { State } from './state.ts';
@@ -62,6 +68,16 @@ export class ApplyContext {
     }
   }
 
+  /** Reads a replaced version for the response; returns undefined if it is damaged. */
+  keyValue(version: Revision): Uint8Array | undefined {
+    try {
+      return this.write.keyValue(version);
+    } catch (error) {
+      this.#refuse(error);
+      return undefined;
+    }
+  }
+
   /** Counts bytes against the response size limit and the member's memory. */
   collect(bytes: number): void {
     this.#answerBytes += bytes;
@@ -79,6 +95,7 @@ export class ApplyContext {
 
   #refuse(error: unknown): void {
     if (!(error instanceof StatusError)) throw error;
-    this.refusal = error instanceof MemoryLimitError ? error.wordedFor('write') : error;
+    if (error instanceof DamageError) this.refusal = error.afterWrite();
+    else this.refusal = error instanceof MemoryLimitError ? error.wordedFor('write') : error;
   }
 }

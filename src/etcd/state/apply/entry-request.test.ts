@@ -8,7 +8,7 @@ import { silentLog } from '../../../base/log.ts';
 import { encodeInternalRaftRequest } from '../../../proto/generated/etcdserverpb.ts';
 import { type Entry, encodeConfChange } from '../../../proto/generated/raftpb.ts';
 import { Applier } from './applier.ts';
-import { PrefetchKeys } from './prefetch-keys.ts';
+import { maybeDecodeRequest } from './entry-request.ts';
 
 const id = 0x8e9e_05c5_2164_694dn;
 
@@ -80,7 +80,7 @@ const unreadable: Record<string, Entry> = {
 for (const [what, bad] of Object.entries(unreadable)) {
   test(`${what}: the entry is named, with what to do`, () => {
     const machine = withMember();
-    assert.deepEqual(new PrefetchKeys([bad]).keys, []);
+    assert.doesNotThrow(() => maybeDecodeRequest(bad), 'the prefetch leaves it to the applier');
     const advice = /cannot read log entry 2 of term 4 \(.+\).* upgrade etcd-ts, or remove this/;
     assert.throws(() => machine.applyEntry(bad), advice);
     assert.equal(new StateMachine(machine.state.backend).applier.appliedIndex, 1);

@@ -78,7 +78,7 @@ export function applyPut(
   if (!isAwaited) return emptyBytes;
   const wantsPrevious = request.prevKv && previous !== undefined;
   return putResponse(
-    wantsPrevious ? write.keyValue(previous) : undefined,
+    wantsPrevious ? context.keyValue(previous) : undefined,
     headerRevision(context, nesting),
   );
 }
@@ -121,9 +121,9 @@ function* readPrevious(
       if (keyValues.length > 0) fields.push(deletedFields(keyValues.splice(0)));
       yield;
     }
-    const keyValue = write.keyValue(previous);
-    context.collect(keyValue.length);
-    if (!context.wantsAnswer) return void fields.splice(0);
+    const keyValue = context.keyValue(previous);
+    if (keyValue !== undefined) context.collect(keyValue.length);
+    if (keyValue === undefined || !context.wantsAnswer) return void fields.splice(0);
     write.budget.spend(1);
     keyValues.push(keyValue);
   }

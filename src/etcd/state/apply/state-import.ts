@@ -38,7 +38,9 @@ export async function importBuckets(
   source: BucketImport,
   yieldToLoop: () => Promise<void>,
 ): Promise<void> {
-  const importer = new Importer(backend, source);
+  const isEmpty = backend.read((txn) => txn.count('history', emptyBytes, undefined) === 0);
+  assert(isEmpty, 'buckets are imported into an empty backend');
+  const importer = new Importer(source);
   const seen = new SeenKeys();
   while (!importer.isDone) {
     backend.write((txn) =>
@@ -52,7 +54,7 @@ export async function importBuckets(
 
 /** Reads etcd's buckets step by step into a store that was empty. */
 export class Importer {
-  readonly index: KeyIndex;
+  readonly index = new KeyIndex(undefined);
   readonly #source: BucketImport;
   /** The buckets that are left, the current one first. Unknown buckets are skipped. */
   readonly #names: string[];
@@ -65,10 +67,7 @@ export class Importer {
   readonly #historyKey = historyKey(0, 0);
   readonly #header = Buffer.alloc(historyHeaderBytesMax);
 
-  constructor(empty: Backend, source: BucketImport) {
-    const isEmpty = empty.read((txn) => txn.count('history', emptyBytes, undefined) === 0);
-    assert(isEmpty, 'buckets are imported into an empty backend');
-    this.index = empty.read((txn) => new KeyIndex(txn));
+  constructor(source: BucketImport) {
     this.#source = source;
     this.#names = source.buckets().filter((name) => ['key', ...verbatimBuckets].includes(name));
   }

@@ -61,7 +61,8 @@ export async function exportWithCursors(pin: ReadTxn, isForMember = false): Prom
   const open = await cursorsOf(pin);
   const buckets = exportBuckets(pin, isForMember).buckets.map(({ name, entries }) => {
     const cursor = (sizesOnly = false): Cursor => {
-      if (name === 'key') return new KeyBucketCursor(open('history'), sizesOnly);
+      if (name === 'key')
+        return new KeyBucketCursor(open('history', { isUnverified: sizesOnly }), sizesOnly);
       // These are translated, and small: a member keeps them in memory anyway.
       const isTranslated = name.startsWith('auth') || name === 'meta';
       return isTranslated ? new IterableCursor([...entries()]) : open(name as Bucket);

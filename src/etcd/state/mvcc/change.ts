@@ -1,5 +1,6 @@
 import { Slab } from '../../../base/buffers/slab.ts';
 import { emptyBytes } from '../../../base/bytes.ts';
+import { DamageError } from '../../../proto/errors.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { isTombstone, keyValueOf, readHistoryHeader } from './history-record.ts';
 import type { IndexUpdate, LiveKey } from './index-record.ts';
@@ -11,7 +12,7 @@ import {
   writeKeyValue,
 } from './key-value.ts';
 import type { Revision } from './revision.ts';
-import { historyKey } from './revision.ts';
+import { historyKey, mainOf, subOf } from './revision.ts';
 
 /** One change as watchers see it. */
 export type Change = {
@@ -149,6 +150,37 @@ export function changeOf(main: number, sub: number, record: Uint8Array): Change 
   const { key, createRevision } = parseKeyValue(stored);
   const isCreate = createRevision === main;
   return { type: 0, main, sub, key, keyValue: stored, isCreate, previous: livePrevious };
+}
+
+/** See `MvccStore.changes`. The revisions before a damaged one are returned without an error. */
+export function readChanges(
+  txn: ReadTxn,
+  from: number,
+  currentRevision: number,
+  { limit, bytesMax, revisionMax }: Record<'limit' | 'bytesMax' | 'revisionMax', number>,
+): { changes: readonly Change[]; nextRevision: number } {
+  const changes: Change[] = [];
+  let [last, lastStart, bytes] = [-1, 0, 0];
+  try {
+    for (const [key, record] of txn.range('history', historyKey(Math.max(from, 0), 0), undefined)) {
+      const main = mainOf(key);
+      if ((changes.length >= limit || bytes >= bytesMax) && main !== last) {
+        return { changes, nextRevision: main };
+      }
+      if (main !== last) lastStart = changes.length;
+      if (changes.length - lastStart === revisionMax) {
+        return { changes: changes.slice(0, lastStart), nextRevision: main };
+      }
+      last = main;
+      bytes += record.length;
+      changes.push(changeOf(main, subOf(key), record));
+    }
+  } catch (error) {
+    if (!(error instanceof DamageError) || lastStart === 0) throw error;
+    // The damaged record may belong to the last revision that was read.
+    return { changes: changes.slice(0, lastStart), nextRevision: last };
+  }
+  return { changes, nextRevision: Math.max(from, currentRevision + 1) };
 }
 
 /** The encoded KeyValue at the revision before the change's, if the key existed then. */

@@ -266,6 +266,8 @@ class Compaction {
       if (!tombstone) this.#kept.record(main, sub, keyValue);
       return;
     }
+    // No index is older than the history, unless a write to it was lost. The walk will find that.
+    if (newest !== undefined && (newest.main - main || newest.sub - sub) < 0) return;
     if (newest === undefined && !tombstone) {
       // Only a sweep expects orphans. Otherwise the index is damaged, and surgery needs the record.
       if (this.#from < this.#to) return;
@@ -405,6 +407,7 @@ export function readRevisionMarks(txn: ReadTxn): {
   for (const [key] of txn.range('history', historyKey(0, 0), undefined, {
     reverse: true,
     limit: 1,
+    keysOnly: true,
   })) {
     last = mainOf(key);
   }

@@ -1,4 +1,5 @@
 import { VarintReader, writeVarint } from '../../../proto/fields.ts';
+import { historyRoom } from '../../storage/backend/checksums/record-checksum.ts';
 import type { Revision } from './revision.ts';
 
 /*
@@ -6,7 +7,7 @@ import type { Revision } from './revision.ts';
  *
  *   header length u8 | flags u8 | [main − previous.main, previous.sub]
  *                               | [main − jump.main, jump.sub]           (varints)
- *   | mvccpb.KeyValue
+ *   | room for the checksum, which the backend fills | mvccpb.KeyValue
  *
  * `previous` is the key's next older record. `jump` is an older one chosen so that any version is
  * reached in O(log versions) steps (the jump pointers of a skew-binary list; Myers 1983). It is
@@ -16,7 +17,7 @@ import type { Revision } from './revision.ts';
  */
 const flag = { tombstone: 1, previous: 2, jump: 4, previousIsTombstone: 8 } as const;
 
-export const historyHeaderBytesMax = 2 + 4 * 8;
+export const historyHeaderBytesMax = 2 + 4 * 8 + historyRoom.bytes;
 
 /**
  * Writes the header for a record at `main` and returns the KeyValue's offset. A `previousMain` or
@@ -45,8 +46,9 @@ export function writeHistoryHeader(
     at = writeVarint(target, at, main - jumpMain);
     at = writeVarint(target, at, jumpSub);
   }
+  for (let i = 0; i < historyRoom.bytes; i++) target[at++] = 0;
   target[start] = at - start;
-  target[start + 1] = flags;
+  target[start + 1] = flags | historyRoom.flag;
   return at;
 }
 

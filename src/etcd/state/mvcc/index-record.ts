@@ -1,4 +1,5 @@
 import { VarintReader, writeVarint } from '../../../proto/fields.ts';
+import { indexRoom } from '../../storage/backend/checksums/record-checksum.ts';
 import { readLeaseId, writeLeaseId } from './lease-bytes.ts';
 import type { Revision } from './revision.ts';
 
@@ -8,6 +9,7 @@ import type { Revision } from './revision.ts';
  *   flags u8 | newest.main | [newest.sub] | newest.main − create_revision | version
  *   | [lease, 8 bytes]
  *   | number of trees u8 | size of the first tree u8 { main before − main | sub | size u8 }…
+ *   | room for the checksum, which the backend fills
  *
  * The trees form the skew-binary list of the key's versions. Each entry is the root of a complete
  * tree of 2^size − 1 versions, newest first; the first root is the newest version. They give the
@@ -19,7 +21,7 @@ const flag = { tombstone: 1, lease: 2, sub: 4 } as const;
 
 export type Tree = Revision & { readonly size: number };
 
-export const indexRecordBytesMax = 1 + 4 * 8 + 8 + 1 + 64 * 17;
+export const indexRecordBytesMax = 1 + 4 * 8 + 8 + 1 + 64 * 17 + indexRoom.bytes;
 
 const scratch = Buffer.alloc(indexRecordBytesMax);
 /** Views of `scratch` by length, so that encoding allocates nothing. */
@@ -99,7 +101,7 @@ export class IndexUpdate {
     let flags = this.tombstone ? flag.tombstone : 0;
     if (this.lease !== 0n) flags |= flag.lease;
     if (this.sub !== 0) flags |= flag.sub;
-    scratch[0] = flags;
+    scratch[0] = flags | indexRoom.flag;
     let at = writeVarint(scratch, 1, this.main);
     if (this.sub !== 0) at = writeVarint(scratch, at, this.sub);
     at = writeVarint(scratch, at, this.tombstone ? 0 : this.main - this.createRevision);
@@ -116,6 +118,7 @@ export class IndexUpdate {
       before = main;
       scratch[at++] = this.#sizes[i] as number;
     }
+    for (let i = 0; i < indexRoom.bytes; i++) scratch[at++] = 0;
     scratchViews[at] ??= new Uint8Array(scratch.buffer, scratch.byteOffset, at);
     return scratchViews[at] as Uint8Array;
   }

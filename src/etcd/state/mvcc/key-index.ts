@@ -1,4 +1,5 @@
 import { compareBytes, concatBytes, emptyBytes } from '../../../base/bytes.ts';
+import { unlessDamaged } from '../../../proto/errors.ts';
 import type {
   Entry,
   PartialCount,
@@ -17,9 +18,11 @@ export class KeyIndex {
   #hasLongKeys: boolean;
   readonly #long = new LongKeys();
 
-  constructor(txn: ReadTxn) {
-    this.#hasLongKeys =
-      [...txn.range('index_long', emptyBytes, undefined, { limit: 1 })].length > 0;
+  /** Without `txn`, the index is that of an empty store. */
+  constructor(txn: ReadTxn | undefined) {
+    const first = () => [...(txn?.range('index_long', emptyBytes, undefined, { limit: 1 }) ?? [])];
+    // With a damaged record there the store still opens, and only the reads that reach it fail.
+    this.#hasLongKeys = unlessDamaged(first)?.length !== 0;
   }
 
   /** Makes work that visits many keys cheaper if they are long: see `LongKeys.gathering`. */

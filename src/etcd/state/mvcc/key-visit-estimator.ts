@@ -1,4 +1,5 @@
 import { emptyBytes } from '../../../base/bytes.ts';
+import { unlessDamaged } from '../../../proto/errors.ts';
 import type {
   InternalRaftRequest,
   RequestOp,
@@ -37,7 +38,11 @@ export class KeyVisitEstimator {
     this.#isAnswered = isAnswered;
   }
 
-  of({ txn, deleteRange, range, leaseRevoke }: Write): number {
+  of(request: Write): number {
+    return unlessDamaged(() => this.#count(request)) ?? this.#keys;
+  }
+
+  #count({ txn, deleteRange, range, leaseRevoke }: Write): number {
     if (leaseRevoke !== undefined) {
       return attachedKeys(this.#txn, leaseRevoke.ID, emptyBytes, this.#keysMax + 1).length;
     }

@@ -1,35 +1,45 @@
-import { broken } from '../../../base/assert.ts';
+import { DamageError } from '../../../proto/errors.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
+import { keyName } from '../../storage/backend/checksums/damage.ts';
 import { ValueRef } from '../../storage/backend/value-ref.ts';
 import type { EntryWriter } from './entry-run.ts';
-import { keyValueOf, keyValueOffset } from './history-record.ts';
+import { keyValueOffset } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
 import { keyOnlyKeyValue, withoutValue } from './key-value.ts';
 import type { EntryForm } from './list-block.ts';
 import { historyKeyBytes, writeHistoryKey } from './revision.ts';
-import { versionAt } from './version-walk.ts';
+import { missingVersion, versionAt } from './version-walk.ts';
 
 const scratchHead = new IndexHead();
-const scratchPlace = new ValueRef();
-const scratchScanPlace = new ValueRef({ isOfScan: true });
+const scratchPlace = new ValueRef({ isRequired: true });
+const scratchScanPlace = new ValueRef({ isOfScan: true, isRequired: true });
 const scratchKey = Buffer.alloc(historyKeyBytes);
 
 export function readKeyValue(txn: ReadTxn, main: number, sub: number): Uint8Array {
-  writeHistoryKey(scratchKey, main, sub);
-  const record = txn.get('history', scratchKey);
-  if (record === undefined) throw missing(main, sub);
-  return keyValueOf(record);
+  findKeyValue(txn, main, sub, scratchPlace);
+  return scratchPlace.taken();
 }
 
-/** Like `readKeyValue`, without copying. */
-export function findKeyValue(txn: ReadTxn, main: number, sub: number, place: ValueRef): void {
+/** Like `readKeyValue`, without copying. The error for a damaged version names `key`. */
+export function findKeyValue(
+  txn: ReadTxn,
+  main: number,
+  sub: number,
+  place: ValueRef,
+  key?: Uint8Array,
+): void {
   writeHistoryKey(scratchKey, main, sub);
-  if (!txn.find('history', scratchKey, place)) throw missing(main, sub);
+  try {
+    if (!txn.find('history', scratchKey, place)) throw missingVersion(main, sub);
+  } catch (error) {
+    throw key === undefined ? error : naming(key, error);
+  }
   place.skip(keyValueOffset(place.bytes, place.start));
 }
 
-function missing(main: number, sub: number): Error {
-  return broken(`revision ${main}.${sub} is not in the history`);
+/** The history knows only a damaged record's revision, while the client knows only its key. */
+function naming(key: Uint8Array, error: unknown): unknown {
+  return error instanceof DamageError ? error.about(keyName(key)) : error;
 }
 
 /**
@@ -50,13 +60,17 @@ export function liveKeyValue(
     if (scratchHead.tombstone) return undefined;
     if (form === 'keys')
       return keyOnlyKeyValue(key, createRevision, main, version, scratchHead.leaseIn(record));
-    findKeyValue(txn, main, sub, scratchPlace);
+    findKeyValue(txn, main, sub, scratchPlace, key);
     return scratchPlace.view();
   }
-  const older = versionAt(txn, record, revision);
-  if (older === undefined || older.tombstone) return undefined;
-  const keyValue = readKeyValue(txn, older.main, older.sub);
-  return form === 'full' ? keyValue : withoutValue(keyValue);
+  try {
+    const older = versionAt(txn, record, revision);
+    if (older === undefined || older.tombstone) return undefined;
+    const keyValue = readKeyValue(txn, older.main, older.sub);
+    return form === 'full' ? keyValue : withoutValue(keyValue);
+  } catch (error) {
+    throw naming(key, error);
+  }
 }
 
 /**
@@ -82,7 +96,7 @@ export function addLiveEntry(
   if (form === 'keys') {
     out.addKey(key, createRevision, main, version, scratchHead.leaseIn(record));
   } else {
-    findKeyValue(txn, main, sub, scratchScanPlace);
+    findKeyValue(txn, main, sub, scratchScanPlace, key);
     out.add(scratchScanPlace.bytes, scratchScanPlace.start, scratchScanPlace.end);
   }
   return true;

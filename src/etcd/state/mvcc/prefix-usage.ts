@@ -1,5 +1,6 @@
 import { compareBytes, isBefore, utf8Bytes } from '../../../base/bytes.ts';
 import { type PrefixQuota, quotaBytesPerKey } from '../../../base/reports/prefix-quotas.ts';
+import { unlessDamaged } from '../../../proto/errors.ts';
 import { limits } from '../../config/limits.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { ValueRef } from '../../storage/backend/value-ref.ts';
@@ -12,7 +13,7 @@ import { PrefixTable } from './prefix-table.ts';
 import type { Revision } from './revision.ts';
 import { VersionScan, type VersionVisitor } from './version-scan.ts';
 
-const scratchPlace = new ValueRef({ isOfScan: true });
+const scratchPlace = new ValueRef({ isOfScan: true, isRequired: true });
 
 /** What one prefix holds. Until its scan is complete, the counts are lower bounds. */
 export class PrefixCount implements VersionVisitor {
@@ -157,6 +158,10 @@ export class PrefixUsage {
 }
 
 function storedBytes(txn: ReadTxn, { main, sub }: Revision): number {
-  findKeyValue(txn, main, sub, scratchPlace);
-  return scratchPlace.end - scratchPlace.start;
+  // The counts are this member's own, so a damaged version need not stop the entry.
+  const bytes = unlessDamaged(() => {
+    findKeyValue(txn, main, sub, scratchPlace);
+    return scratchPlace.end - scratchPlace.start;
+  });
+  return bytes ?? 0;
 }

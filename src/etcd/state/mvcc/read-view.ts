@@ -133,6 +133,7 @@ function* listResult(
 
 const scratchHead = new IndexHead();
 const scratchPlace = new ValueRef();
+const scratchValue = new ValueRef({ isRequired: true });
 
 /** Whether the query is the most common kind: the current value of one key. */
 export function isPointRead(query: RangeQuery): boolean {
@@ -156,7 +157,7 @@ export function readKey(
   if (isFound) scratchHead.read(scratchPlace.bytes, scratchPlace.start);
   if (!isFound || scratchHead.tombstone)
     return { chunks: [], length: 0, count: 0, more: false, revision };
-  findKeyValue(txn, scratchHead.main, scratchHead.sub, scratchPlace);
-  const entry = entryAt(scratchPlace.bytes, scratchPlace.start, scratchPlace.end);
+  findKeyValue(txn, scratchHead.main, scratchHead.sub, scratchValue, key);
+  const entry = entryAt(scratchValue.bytes, scratchValue.start, scratchValue.end);
   return { chunks: [entry], length: 1, count: 1, more: false, revision };
 }

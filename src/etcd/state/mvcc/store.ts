@@ -5,7 +5,7 @@ import { Pace } from '../../../base/pace.ts';
 import type { PrefixQuota } from '../../../base/reports/prefix-quotas.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { atOnce, Budget } from '../../../base/steps.ts';
-import { EtcdError, LoadingError } from '../../../proto/errors.ts';
+import { DamageError, EtcdError, LoadingError, unlessDamaged } from '../../../proto/errors.ts';
 import { type Limits, limits } from '../../config/limits.ts';
 import type { Job } from '../../scheduling/job.ts';
 import { unrefusableJob } from '../../scheduling/job.ts';
@@ -15,7 +15,7 @@ import type { Backend, WriteTxn } from '../../storage/backend/backend.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
 import { BlockCache, type BlockCacheBounds } from './block-cache.ts';
 import { bumpRevision } from './bump-revision.ts';
-import { type Change, changeOf, keyValueBefore } from './change.ts';
+import { type Change, changeOf, keyValueBefore, readChanges } from './change.ts';
 import {
   type CompactionBatch,
   type CompactionJob,
@@ -32,16 +32,18 @@ import { parseKeyValue } from './key-value.ts';
 import type { Write } from './key-visit-estimator.ts';
 import { KeyVisitEstimator } from './key-visit-estimator.ts';
 import { liveKeyValue } from './live-version.ts';
+import type { Request } from './prefetch-keys.ts';
 import { PrefixUsage } from './prefix-usage.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { RangeQuery } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
-import { etcdRevisionKey, historyKey, mainOf, subOf } from './revision.ts';
+import { etcdRevisionKey, historyKey, subOf } from './revision.ts';
 import type { ReadState } from './sliced-read.ts';
 import { type ReadBounds, type ReadSteps, readBoundsDefault } from './sliced-read.ts';
 import { StoreReads } from './store-reads.ts';
 import type { VersionScan } from './version-scan.ts';
 import { walk } from './walk.ts';
+import { checkWrite } from './write-check.ts';
 import { MvccWriteTxn } from './write-txn.ts';
 
 export type { Change } from './change.ts';
@@ -53,6 +55,7 @@ export type { ReadBounds, ReadSteps } from './sliced-read.ts';
 /** etcd remembers this many hashes of compactions, and answers HashKV from them. */
 const compactionHashesMax = 10;
 const scanStepMs = 1;
+const damageRetryMs = 60_000;
 
 /** Operations as etcd counts them. */
 export class StoreCounts {
@@ -86,6 +89,8 @@ export type StoreOptions = {
   readonly waitsForDisk?: () => boolean;
   /** True for the outline of a snapshot, which has its revision but not its keys. */
   readonly isLoading?: boolean;
+  /** A finding pauses the compaction, which must not delete on the word of damaged records. */
+  readonly damage?: { readonly finding: string | undefined; onChange(run: () => void): () => void };
   readonly observer?: StoreObserver;
   /** Counters for metrics, passed in so that they survive a replacement of the store. */
   readonly counts?: StoreCounts;
@@ -163,6 +168,8 @@ export class MvccStore {
       compactRevision: () => this.#compactRevision,
       bounds: this.#readBounds,
     });
+    const stopListening = options.damage?.onChange(() => this.#wake());
+    this.#stopping.signal.addEventListener('abort', () => stopListening?.());
     this.#finishedRevision = marks.finished;
     this.#compactRevision = Math.max(marks.finished, marks.scheduled);
     this.#keptRevision = this.#compactRevision;
@@ -193,10 +200,10 @@ export class MvccStore {
     return this.#mayHoldOrphans;
   }
 
-  /** The number of live keys, counted on first use and then maintained incrementally. */
-  get keyCount(): number {
-    this.#keys ??= this.#backend.read(
-      (txn) => this.#index.countLive(txn, emptyBytes, undefined).count,
+  /** The number of live keys, counted on first use and then maintained; undefined after damage. */
+  get keyCount(): number | undefined {
+    this.#keys ??= unlessDamaged(() =>
+      this.#backend.read((txn) => this.#index.countLive(txn, emptyBytes, undefined).count),
     );
     return this.#keys;
   }
@@ -289,6 +296,27 @@ export class MvccStore {
     );
   }
 
+  /**
+   * Throws or rejects with DamageError if the write needs a damaged record; see `checkWrite`. It
+   * returns a promise only for many keys, or while the store waits for its disk.
+   */
+  checkWrite(request: Request, hasAuth = false, job?: () => Job): Promise<void> | undefined {
+    if (this.isLoading) return undefined;
+    const isThorough = this.#options.damage?.finding !== undefined;
+    const parts = { backend: this.#backend, index: this.#index, bounds: this.#readBounds };
+    return checkWrite(parts, request, { isThorough, hasAuth }, this.ahead, async () => {
+      await this.sharing.scheduler.turn(job?.() ?? unrefusableJob('a write'));
+      this.#checkOpen();
+    });
+  }
+
+  /** Drops all that was derived from reads, once the store has turned out to be damaged. */
+  forgetReads(): void {
+    this.#lists.changedAnywhere();
+    this.#lists.compacted(Number.POSITIVE_INFINITY);
+    this.#keys = undefined;
+  }
+
   /** Runs one step of a scan. Throws Stopped if the store is closed. */
   advanceScan(scan: VersionScan, clock: Clock): void {
     this.#checkOpen();
@@ -339,27 +367,8 @@ export class MvccStore {
   ): { changes: readonly Change[]; nextRevision: number } {
     if (this.isLoading) throw new LoadingError();
     if (from < this.#keptRevision) throw new EtcdError('Compacted');
-    const changes: Change[] = [];
-    const start = historyKey(Math.max(from, 0), 0);
-    let last = -1;
-    let lastStart = 0;
-    let bytes = 0;
-    const nextRevision = this.#backend.read((txn) => {
-      for (const [key, record] of txn.range('history', start, undefined)) {
-        const main = mainOf(key);
-        if ((changes.length >= limit || bytes >= bytesMax) && main !== last) return main;
-        if (main !== last) lastStart = changes.length;
-        if (changes.length - lastStart === revisionMax) {
-          changes.length = lastStart;
-          return main;
-        }
-        last = main;
-        bytes += record.length;
-        changes.push(changeOf(main, subOf(key), record));
-      }
-      return Math.max(from, this.#currentRevision + 1);
-    });
-    return { changes, nextRevision };
+    const bounds = { limit, bytesMax, revisionMax };
+    return this.#backend.read((txn) => readChanges(txn, from, this.#currentRevision, bounds));
   }
 
   /** Prefetches for `changes` and resolves with the number covered; undefined if not needed. */
@@ -513,9 +522,12 @@ export class MvccStore {
     return () => {
       assert(!released, 'a compaction pause ends once');
       released = true;
-      if (--this.#pauses > 0) return;
-      for (const resume of this.#resume.splice(0)) resume();
+      if (--this.#pauses === 0) this.#wake();
     };
+  }
+
+  #wake(): void {
+    for (const resume of this.#resume.splice(0)) resume();
   }
 
   /**
@@ -525,7 +537,7 @@ export class MvccStore {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#stopping.abort();
-    for (const resume of this.#resume.splice(0)) resume();
+    this.#wake();
     await this.#reads.stop();
     // The promise of `startCompaction` or `resumeCompaction` reports a failure.
     await this.#compactions.catch(() => {});
@@ -563,7 +575,13 @@ export class MvccStore {
       signal: this.#stopping.signal,
       timed: clock && meter && { clock, meter },
     };
-    const end = await runCompaction(context, job);
+    const end = await runCompaction(context, job).catch(async (error: unknown) => {
+      if (!(error instanceof DamageError) || this.#options.damage === undefined) throw error;
+      // It goes on as after a restart, once the finding is cleared. A walk may have yet to make it.
+      await clock?.after(damageRetryMs, this.#stopping.signal).catch(() => {});
+      this.#spans = [];
+      if (!this.#stopped) await this.#compact({ from: job.to, to: job.to, wantsHash: false });
+    });
     if (end === undefined) return;
     const { hash, orphans, spans } = end;
     if (this.#options.rereadsHistory !== true) this.#spans = spans;
@@ -588,7 +606,7 @@ export class MvccStore {
   }
 
   async #nextStep(pace: Pace | undefined, rests: boolean): Promise<boolean> {
-    while (this.#pauses > 0 && !this.#stopped) {
+    while ((this.#pauses > 0 || this.#options.damage?.finding !== undefined) && !this.#stopped) {
       await new Promise<void>((resolve) => this.#resume.push(resolve));
       pace?.begin();
     }

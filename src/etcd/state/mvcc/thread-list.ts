@@ -11,6 +11,8 @@ import { limits } from '../../config/limits.ts';
 import type { Task } from '../../scheduling/thread-task.ts';
 import type { ThreadSlot, Threads } from '../../scheduling/threads.ts';
 import type { FileCommit, PinnedRead } from '../../storage/backend/backend.ts';
+import { CheckedTxn } from '../../storage/backend/checksums/checked-txn.ts';
+import { noListener } from '../../storage/backend/checksums/damage.ts';
 import { FileTxn } from '../../storage/backend/lmdb/file-txn.ts';
 import { KeyIndex } from './key-index.ts';
 import { RangeScan, type ScanPart, type ScanQuery } from './range-scan.ts';
@@ -38,16 +40,18 @@ const memoryOf = (bytes: Uint8Array): ArrayBuffer => bytes.buffer as ArrayBuffer
 export const listTask: Task<ListRequest, ListReply> = {
   name: 'list',
   begin: () => {
-    let txn: FileTxn | undefined;
+    let file: FileTxn | undefined;
     let index: KeyIndex | undefined;
     return {
       slice: ({ commit, query, keysMax, bytesMax, buffers }) => {
-        txn ??= new FileTxn(commit);
+        file ??= new FileTxn(commit);
+        // Damage ends the thread. The event loop then reads the same records, and reports it.
+        const txn = commit.hasChecksums ? new CheckedTxn(file, noListener) : file;
         index ??= new KeyIndex(txn);
         const free = new FreeBuffers(lentBufferBytes, buffers.length);
         for (const buffer of buffers) free.give(Buffer.from(buffer));
         const budget = new Budget(keysMax, bytesMax);
-        txn.beginTimedSlice(budget);
+        file.beginTimedSlice(budget);
         const point = { txn, index, budget, currentRevision: query.revision, compactRevision: -1 };
         const part = new RangeScan(point, query, free).readPart();
         const lent = part.chunks.filter(endsLoan);
@@ -62,7 +66,7 @@ export const listTask: Task<ListRequest, ListReply> = {
         const moved = [...new Set(chunks.map(memoryOf)), ...unused];
         return { value: { part: { ...part, chunks }, lent, unused }, moved };
       },
-      end: () => txn?.close(),
+      end: () => file?.close(),
     };
   },
 };

@@ -1,4 +1,5 @@
 import { broken } from '../../../base/assert.ts';
+import type { HasExitReason } from '../../../base/reports/exit-reason.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { ValueRef } from '../../storage/backend/value-ref.ts';
 import { readHistoryHeader } from './history-record.ts';
@@ -9,7 +10,7 @@ export type Version = Revision & { readonly tombstone: boolean };
 
 const scratchHead = new IndexHead();
 /** A walk needs only the headers of the records on its way, so it neither copies nor caches them. */
-const scratchPlace = new ValueRef({ isOfScan: true });
+const scratchPlace = new ValueRef({ isOfScan: true, isRequired: true });
 
 /**
  * The newest version of a key at or before `revision`, from its index record; undefined when it had
@@ -30,10 +31,16 @@ export function versionAt(
   }
   for (;;) {
     if (!txn.find('history', historyKey(at.main, at.sub), scratchPlace))
-      throw broken(`revision ${at.main}.${at.sub} is not in the history`);
+      throw missingVersion(at.main, at.sub);
     const { previous, previousIsTombstone, jump } = readHistoryHeader(scratchPlace.view(), at.main);
     if (previous === undefined) return undefined;
     if (previous.main <= revision) return { ...previous, tombstone: previousIsTombstone };
     at = jump !== undefined && jump.main > revision ? jump : previous;
   }
+}
+
+/** Only a store without checksums gets here. Any other reports the record as damaged. */
+export function missingVersion(main: number, sub: number): Error {
+  const error = broken(`revision ${main}.${sub} is not in the history`);
+  return Object.assign(error, { exitReason: 'DamagedData' } satisfies HasExitReason);
 }

@@ -1,3 +1,4 @@
+import { DamageError } from '../../../proto/errors.ts';
 import type { Job } from '../../scheduling/job.ts';
 import { unrefusableJob } from '../../scheduling/job.ts';
 import type { Scheduler } from '../../scheduling/scheduler.ts';
@@ -108,8 +109,8 @@ export class CatchUp {
     this.#takeTurn(this.#behind, store, taken);
     const turn = [...taken].filter(({ state }) => state === 'catching-up');
     const from = head.nextRevision;
-    const { bytesTarget, changesMax } = this.#limits;
-    const read = store.changes(from, Math.min(limit, this.#readLimit()), bytesTarget, changesMax);
+    const read = this.#read(store, head, limit);
+    if (read === undefined) return;
     if (read.nextRevision === from) {
       for (const watcher of turn.filter(({ nextRevision }) => nextRevision === from)) {
         this.remove(watcher);
@@ -139,6 +140,19 @@ export class CatchUp {
     }
     if (read.changes.length > 0) this.#bytesPerChange = bytes / read.changes.length;
     for (const watcher of sharers) this.#deliver(watcher, end);
+  }
+
+  /** A watcher cannot pass a damaged revision, whichever key that may have changed. */
+  #read(store: WatchStore, head: Watcher, limit: number) {
+    const { bytesTarget, changesMax } = this.#limits;
+    const count = Math.min(limit, this.#readLimit());
+    try {
+      return store.changes(head.nextRevision, count, bytesTarget, changesMax);
+    } catch (error) {
+      if (!(error instanceof DamageError)) throw error;
+      head.stream.fail(error);
+      return undefined;
+    }
   }
 
   #readLimit(): number {

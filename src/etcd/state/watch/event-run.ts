@@ -136,6 +136,8 @@ class RunParts {
     const mainAt = (at: number) => this.#events[at]?.change.main;
     const start = this.#next;
     const fields: Uint8Array[] = [];
+    // A damaged previous value throws. The run's other watchers must not skip the events before it.
+    let next = start;
     for (let at = start, bytes = 0, wholeBytes = 0; at < this.#events.length; at += 1) {
       const field = (this.#events[at] as SharedEvent<EventRun>).field(this.#prevKv);
       fields.push(field);
@@ -144,11 +146,12 @@ class RunParts {
         this.#isAtLarge = bytes - wholeBytes > REVISION_BYTES_MAX;
         if (this.#isAtLarge) break;
       } else {
-        this.#next = at + 1;
+        next = at + 1;
         wholeBytes = bytes;
         if (bytes >= this.#bytesSoftMax) break;
       }
     }
+    this.#next = next;
     if (this.#isAtLarge) fields.length = this.#next - start;
     if (fields.length === 0) return;
     this.#parts.push(

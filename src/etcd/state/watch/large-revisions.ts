@@ -2,6 +2,7 @@ import { emptyBytes, latin1Text } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Budget, Steps } from '../../../base/steps.ts';
 import {
+  DamageError,
   EtcdError,
   isEtcdError,
   LoadingError,
@@ -138,7 +139,7 @@ export class LargeRevisions {
     try {
       await this.#host.store().withRevision(main, job, (source) => this.#serve(round, source));
     } catch (error) {
-      if (isEtcdError(error, 'RequestTooManyRequests')) {
+      if (isEtcdError(error, 'RequestTooManyRequests') || error instanceof DamageError) {
         for (const watcher of watchers) watcher.stream.fail(error as Error);
       } else if (!(error instanceof EtcdError || error instanceof LoadingError)) {
         throw error;

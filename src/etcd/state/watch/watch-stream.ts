@@ -1,5 +1,5 @@
 import { compareBytes, concatBytes, emptyBytes, latin1Text } from '../../../base/bytes.ts';
-import { EtcdError } from '../../../proto/errors.ts';
+import { DamageError, EtcdError } from '../../../proto/errors.ts';
 import {
   encodeWatchResponse,
   type WatchResponseInit,
@@ -272,7 +272,7 @@ export class WatchStream {
     const parts = run.parts(watcher.options.prevKv, this.#limits.responseBytesSoftMax);
     for (let at = 0; ; at += 1) {
       const first = parts.revisionAt(at);
-      const part = first === undefined || this.#isFull ? undefined : parts.at(at);
+      const part = first === undefined || this.#isFull ? undefined : this.#partOf(parts, at);
       if (!part || !this.offer(watcher, part, headerRevision ?? part.lastRevision)) return first;
     }
   }
@@ -305,6 +305,17 @@ export class WatchStream {
     }
     this.#send(revision, watcher.idField, from === 0 ? joined : joined.subarray(from));
     return true;
+  }
+
+  /** A damaged previous value ends the stream, and not the entry whose events are being sent. */
+  #partOf<Part>(parts: { at(position: number): Part }, position: number): Part | undefined {
+    try {
+      return parts.at(position);
+    } catch (error) {
+      if (!(error instanceof DamageError)) throw error;
+      this.fail(error);
+      return undefined;
+    }
   }
 
   /** Counts as full until the member has room for a response of `bytes`. */

@@ -17,6 +17,7 @@ import type { ValueRef } from './value-ref.ts';
  *   graves      deleted keys that `index` still has, so that live keys can be counted
  *   lease_keys  lease id, key → nothing
  *   local       facts about this file that are not replicated (format version)
+ *   checksums   those of all buckets but the history and the index, whose records hold their own
  */
 export const buckets = [
   'meta',
@@ -34,6 +35,7 @@ export const buckets = [
   'graves',
   'lease_keys',
   'local',
+  'checksums',
 ] as const;
 
 export type Bucket = (typeof buckets)[number];
@@ -49,6 +51,8 @@ export type Entry = readonly [key: Uint8Array, value: Uint8Array];
 export type RangeOptions = {
   readonly reverse?: boolean;
   readonly limit?: number;
+  /** Skips this many entries. Only the stores below the pending writes support it. */
+  readonly offset?: number;
   /** Values may then be empty, which saves reading the pages of large ones. */
   readonly keysOnly?: boolean;
   /**
@@ -85,6 +89,8 @@ export interface ReadTxn {
     to: Uint8Array | undefined,
     about: number,
   ): PartialCount;
+  /** A faster way to read the record beside a key, where there is one: see `neighbourOf`. */
+  neighbour?(bucket: Bucket, key: Uint8Array, side: Side): Entry | undefined;
   /** A faster way to read whole buckets, where there is one: see `cursorsOf`. */
   cursors?(access?: FileAccess): Promise<OpenCursor>;
 }
@@ -104,7 +110,30 @@ export function countPartially(
   return some ?? { count: txn.count(bucket, from, to), next: undefined };
 }
 
-export type OpenCursor = (bucket: Bucket) => Cursor;
+/** `after` includes the key itself. */
+export type Side = 'before' | 'after';
+
+/** The entry at which a search for `key` ends. It is valid until the next call. */
+export function neighbourOf(
+  txn: ReadTxn,
+  bucket: Bucket,
+  key: Uint8Array,
+  side: Side,
+): Entry | undefined {
+  if (txn.neighbour !== undefined) return txn.neighbour(bucket, key, side);
+  const [from, to] = side === 'before' ? [emptyBytes, key] : [key, undefined];
+  const [entry] = txn.range(bucket, from, to, { reverse: side === 'before', limit: 1 });
+  return entry;
+}
+
+export type OpenCursor = (bucket: Bucket, options?: CursorOptions) => Cursor;
+
+export type CursorOptions = {
+  /** The first key. Only the stores below the checksums support it. */
+  readonly from?: Uint8Array;
+  /** For a pass that only measures, and whose result a verified pass must then match. */
+  readonly isUnverified?: boolean;
+};
 
 /**
  * `read` keeps the file out of the process's resident memory, and prefetches. `mapped` costs a
@@ -115,7 +144,8 @@ export type FileAccess = 'read' | 'mapped';
 /** Cursors over whole buckets, valid while `pin` is open. Call it directly after `pin()`. */
 export async function cursorsOf(pin: ReadTxn, access?: FileAccess): Promise<OpenCursor> {
   if (pin.cursors !== undefined) return await pin.cursors(access);
-  return (bucket) => new IterableCursor(pin.range(bucket, emptyBytes, undefined));
+  return (bucket, options) =>
+    new IterableCursor(pin.range(bucket, options?.from ?? emptyBytes, undefined));
 }
 
 export interface WriteTxn extends ReadTxn {
@@ -146,6 +176,7 @@ export type FileCommit = {
   readonly meta: Meta;
   /** Cut to the file's size. */
   readonly mapping: Mapping | undefined;
+  readonly hasChecksums: boolean;
 };
 
 /**
@@ -245,6 +276,8 @@ export type ChangeRef = {
 
 export interface Changes {
   readonly count: number;
+  /** True if no key of the history or the index changes twice. */
+  readonly isEachKeyOnce?: boolean;
   /** Visits the changes in order. The argument of `visit` is reused for the next change. */
   forEach(visit: (change: ChangeRef) => void): void;
 }

@@ -12,6 +12,13 @@ import {
   type ReadTxn,
   type WriteTxn,
 } from './backend.ts';
+import {
+  type DamageListener,
+  type Hole,
+  noListener,
+  type WalkFinding,
+} from './checksums/damage.ts';
+import { Fence, FencedTxn } from './checksums/fenced-txn.ts';
 import { CountedPin } from './counted-pin.ts';
 import { slackBytesOf } from './lmdb/leaf-slack.ts';
 import { partialKey } from './write-behind/commit-parts.ts';
@@ -19,14 +26,26 @@ import { WriteJournal } from './write-journal.ts';
 
 /** A backend that has its own folder and can make a compact copy of itself. */
 export interface FileBackend extends Backend {
-  /** True if an earlier release has written the file. A copy is free of that memory. */
-  readonly mayHoldFreedMemory?: boolean;
+  /** False if an earlier release has written the file. A copy has them. */
+  readonly hasChecksums?: boolean | undefined;
+  /** Checks the pages, checksums and sums of the latest commit. Reads and writes go on meanwhile. */
+  walk?(options: WalkOptions): Promise<void>;
+  /** Lets reads go on after one has failed inside lmdb, which spoils their shared transaction. */
+  renewReader?(): void;
   /**
    * Copies the latest committed state, in full pages, to a folder that `open` can then use. Reads
    * and writes continue meanwhile. `afterStep` may throw. A failure leaves an unusable folder.
    */
   copyTo(dir: string, afterStep?: () => Promise<void>): Promise<void>;
 }
+
+export type WalkOptions = {
+  /** Limits the walk to these tables. The sums need `checksums` among them. */
+  readonly only?: readonly Bucket[] | undefined;
+  /** Is awaited between steps, and may throw. It must throw once the store is closing. */
+  readonly pause: () => Promise<void>;
+  readonly found: (finding: WalkFinding) => void;
+};
 
 export type ReplaceableOptions = {
   readonly disk: Disk;
@@ -36,16 +55,24 @@ export type ReplaceableOptions = {
   /** The room left on the volume of this folder. */
   readonly freeBytes?: (dir: string) => Promise<number>;
   readonly limits?: Limits;
+  readonly listener?: DamageListener;
 };
 
 /** A backend and its folder. A replaced backend stays open while it has pins. */
-type Opened = { readonly backend: FileBackend; readonly dir: string; pins: number; slack?: Slack };
+type Opened = {
+  readonly backend: FileBackend;
+  readonly dir: string;
+  pins: number;
+  slack?: Slack;
+  fence?: Fence | undefined;
+};
 /** The last estimate, and the share of the pages in use that it was then. */
 type Slack = { readonly bytes: number; readonly share: number };
 
 /** A copy gives up once other writes have left only this much of `defragmentSpareBytes`. */
 const spareShareMin = 3 / 4;
 
+const replaced = 'the store was replaced or closed during the walk';
 const stopping = 'the store was closed while it was defragmented';
 
 /**
@@ -63,6 +90,7 @@ export class ReplaceableBackend implements Backend {
   /** Holds back checkpoints during the swap, so that the copy is never older than one of them. */
   #swapping: Promise<void> | undefined;
   readonly #checkpoints = new Set<Promise<void>>();
+  readonly #walks = new Set<Promise<void>>();
   #measuring = Promise.resolve();
   #isClosing = false;
   #failure: Error | undefined;
@@ -81,8 +109,39 @@ export class ReplaceableBackend implements Backend {
     return this.#live.dir;
   }
 
-  get mayHoldFreedMemory(): boolean {
-    return this.#live.backend.mayHoldFreedMemory === true;
+  get hasChecksums(): boolean | undefined {
+    return this.#live.backend.hasChecksums;
+  }
+
+  /** True if a walk has found the tree of this table damaged. */
+  hasHoleIn(bucket: Bucket): boolean {
+    return (this.#live.fence?.holesOf(bucket).length ?? 0) > 0;
+  }
+
+  /** From now on, reads and writes in the hole fail. Undefined removes all holes. */
+  fence(hole: Hole | undefined): void {
+    if (hole === undefined) this.#live.fence = undefined;
+    else (this.#live.fence ??= new Fence(this.#options.listener ?? noListener)).add(hole);
+  }
+
+  /** Rejects if the store is replaced or closed meanwhile. */
+  async walk(options: WalkOptions): Promise<void> {
+    const opened = this.#live;
+    const pause = async (): Promise<void> => {
+      await options.pause();
+      if (this.#isClosing || opened !== this.#live) throw new Error(replaced);
+    };
+    if (this.#isClosing) throw new Error(replaced);
+    opened.pins += 1;
+    const walking = Promise.resolve(opened.backend.walk?.({ ...options, pause }));
+    this.#walks.add(walking);
+    try {
+      await walking;
+    } finally {
+      this.#walks.delete(walking);
+      opened.pins -= 1;
+      this.#closeUnread(opened);
+    }
   }
 
   get isReplacedStoreRead(): boolean {
@@ -97,7 +156,8 @@ export class ReplaceableBackend implements Backend {
   }
 
   read<T>(fn: (txn: ReadTxn) => T): T {
-    return this.#live.backend.read(fn);
+    const { backend, fence } = this.#live;
+    return backend.read(fence === undefined ? fn : (txn) => fn(new FencedTxn(txn, fence)));
   }
 
   load(bucket: Bucket, keys: readonly Uint8Array[]): Promise<void> {
@@ -119,7 +179,7 @@ export class ReplaceableBackend implements Backend {
     const opened = this.#live;
     const pin = opened.backend.pin();
     opened.pins += 1;
-    return new CountedPin(pin, () => {
+    return new CountedPin(opened.fence ? new FencedTxn(pin, opened.fence) : pin, () => {
       pin.close();
       opened.pins -= 1;
       this.#closeUnread(opened);
@@ -129,8 +189,12 @@ export class ReplaceableBackend implements Backend {
   write<T>(fn: (txn: WriteTxn) => T): T {
     if (this.#failure !== undefined) throw this.#failure;
     const journal = this.#journal;
-    if (journal === undefined) return this.#live.backend.write(fn);
-    return this.#live.backend.write((txn) => fn(journal.recording(txn)));
+    const { backend, fence } = this.#live;
+    if (journal === undefined && fence === undefined) return backend.write(fn);
+    return backend.write((txn) => {
+      const recorded = journal?.recording(txn) ?? txn;
+      return fn(fence === undefined ? recorded : new FencedTxn(recorded, fence));
+    });
   }
 
   beginLongWrite(): LongWrite {
@@ -215,6 +279,7 @@ export class ReplaceableBackend implements Backend {
     this.#isClosing = true;
     await this.#defragmenting?.catch(() => {});
     await this.#measuring;
+    await Promise.allSettled(this.#walks);
     await Promise.all(this.#closingReplaced);
     const unclosed = [...this.#replaced];
     this.#replaced.clear();
@@ -375,8 +440,9 @@ export class ReplaceableBackend implements Backend {
       if (journal.isFull) {
         throw new Error('too many keys were written while the store was defragmented, try again');
       }
+      const isOld = copy.hasChecksums !== this.hasChecksums;
       const isMore = this.#live.backend.read((live) =>
-        copy.write((txn) => journal.copySome(live, txn, room)),
+        copy.write((txn) => journal.copySome(live, txn, room, isOld)),
       );
       if (!isMore) return caughtUp();
       await copy.room();

@@ -10,10 +10,13 @@ export class ValueRef {
   end = 0;
   /** A scan reads each value once, and must not push the values of single reads out of a cache. */
   readonly isOfScan: boolean;
+  /** Another record refers to those that are read here, so a miss means damage. */
+  readonly isRequired: boolean;
   #isOwned = false;
 
-  constructor({ isOfScan = false } = {}) {
+  constructor({ isOfScan = false, isRequired = false } = {}) {
     this.isOfScan = isOfScan;
+    this.isRequired = isRequired;
   }
 
   /** Points at a value in a shared buffer. */

@@ -9,6 +9,7 @@ import {
   type ReadTxn,
   type WriteTxn,
 } from './backend.ts';
+import { isInline, withRoom } from './checksums/record-checksum.ts';
 import type { ValueRef } from './value-ref.ts';
 
 /** The approximate overhead of a Set entry. */
@@ -94,15 +95,18 @@ export class WriteJournal {
     ]);
   }
 
-  /** Copies keys as `live` has them now, until `room` is used up; false when nothing is left. */
-  copySome(live: ReadTxn, copy: WriteTxn, room: Amount): boolean {
+  /**
+   * Copies keys as `live` has them now, until `room` is used up; false when nothing is left.
+   * `isOld` says that only the copy has checksums.
+   */
+  copySome(live: ReadTxn, copy: WriteTxn, room: Amount, isOld = false): boolean {
     const isUsedUp = (): boolean => room.keys <= 0 || room.bytes <= 0;
     const copyKey = (bucket: Bucket, key: Uint8Array, value: Uint8Array | undefined): void => {
       room.keys -= 1;
       room.bytes -= value?.length ?? 0;
       // Not `append`: the copy may have it already.
       if (value === undefined) copy.delete(bucket, key);
-      else copy.put(bucket, key, value);
+      else copy.put(bucket, key, isOld && isInline(bucket) ? withRoom(bucket, value) : value);
     };
     for (const [bucket, from] of [...this.#appendedFrom]) {
       for (const [key, value] of live.range(bucket, from, undefined, { limit: room.keys + 1 })) {

@@ -39,3 +39,32 @@ export function recordCrc(bytes: DataView, start: number, end: number, crc: numb
   }
   return ~rest >>> 0;
 }
+
+/** Up to this length, reading single bytes is faster than finding a view for them. */
+const viewlessBytesMax = 64;
+/** Most records of a pass lie in the same buffer as the one before. */
+let viewed: Uint8Array | undefined;
+let view = new DataView<ArrayBufferLike>(new ArrayBuffer(0));
+
+/** `recordCrc` for bytes without a view. `crc` and the result are signed, which V8 need not box. */
+export function crcOf(bytes: Uint8Array, start: number, end: number, crc: number): number {
+  if (end - start > viewlessBytesMax) {
+    if (bytes !== viewed) view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    viewed = bytes;
+    return recordCrc(view, start, end, crc >>> 0) | 0;
+  }
+  const remainders = table;
+  let rest = ~crc;
+  let at = start;
+  for (; at + 4 <= end; at += 4) {
+    rest =
+      (remainders[0x300 + ((rest ^ (bytes[at] as number)) & 0xff)] as number) ^
+      (remainders[0x200 + (((rest >>> 8) ^ (bytes[at + 1] as number)) & 0xff)] as number) ^
+      (remainders[0x100 + (((rest >>> 16) ^ (bytes[at + 2] as number)) & 0xff)] as number) ^
+      (remainders[(rest >>> 24) ^ (bytes[at + 3] as number)] as number);
+  }
+  for (; at < end; at++) {
+    rest = (rest >>> 8) ^ (remainders[(rest ^ (bytes[at] as number)) & 0xff] as number);
+  }
+  return ~rest;
+}

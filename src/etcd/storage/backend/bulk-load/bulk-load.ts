@@ -4,12 +4,12 @@ import type { TreeRoot } from '../lmdb/lmdb-page.ts';
 import { ChunkPool, hashKey, PendingWrites } from '../write-behind/pending-writes.ts';
 import { BulkLoadIndex } from './bulk-load-index.ts';
 import { NewStore } from './new-store.ts';
+import { type NewTree, SealedTrees } from './sealed-trees.ts';
 import { type AddEntry, SortedRuns } from './sorted-runs.ts';
-import type { TreeBuilder } from './tree-builder.ts';
 
 /** The event loop gets a turn after this many entries. Most have under 100 bytes, and none 5 KiB. */
 const stepEntries = 4_096;
-const heldBuckets = buckets.filter((bucket) => bucket !== 'history');
+const heldBuckets = buckets.filter((bucket) => bucket !== 'history' && bucket !== 'checksums');
 
 /**
  * Fills a new, closed store for a restore or a leader's snapshot. `history` goes straight to
@@ -17,11 +17,12 @@ const heldBuckets = buckets.filter((bucket) => bucket !== 'history');
  * `spill` them. A crash leaves a useless store.
  */
 export class BulkLoad implements PointTxn {
-  readonly history: TreeBuilder;
+  readonly history: NewTree;
   readonly index: BulkLoadIndex;
   readonly #disk: Disk;
   readonly #dir: string;
   readonly #store: NewStore;
+  readonly #trees: SealedTrees;
   #held = new PendingWrites(new ChunkPool(0));
   #runs: SortedRuns | undefined;
 
@@ -35,7 +36,8 @@ export class BulkLoad implements PointTxn {
     this.#disk = disk;
     this.#dir = dir;
     this.#store = store;
-    this.history = store.newTree('history');
+    this.#trees = new SealedTrees(store);
+    this.history = this.#trees.newTree('history');
   }
 
   get heldBytes(): number {
@@ -85,7 +87,8 @@ export class BulkLoad implements PointTxn {
     const store = this.#store;
     store.setRoot('history', this.history.finish());
     for (const bucket of heldBuckets) store.setRoot(bucket, await this.#build(bucket, pause));
-    await store.finish();
+    this.#trees.finish();
+    await store.finish(true, true);
   }
 
   async close(): Promise<void> {
@@ -110,7 +113,7 @@ export class BulkLoad implements PointTxn {
   }
 
   async #build(bucket: Bucket, pause: () => Promise<void>): Promise<TreeRoot> {
-    const tree = this.#store.newTree(bucket);
+    const tree = this.#trees.newTree(bucket);
     const add: AddEntry = (key, keyStart, keyBytes, value, valueStart, valueEnd) => {
       if (value !== undefined) tree.add(key, keyStart, keyBytes, value, valueStart, valueEnd);
     };

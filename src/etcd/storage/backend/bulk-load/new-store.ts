@@ -76,14 +76,14 @@ export class NewStore {
   }
 
   /** Leaves a store with a checkpoint. Pass `isSynced` as false if the disk ignores syncs. */
-  async finish(isSynced = true): Promise<void> {
+  async finish(isSynced: boolean, hasChecksums: boolean): Promise<void> {
     await this.flush(1);
     await this.#writes.end();
     writeLastPage(this.#head, this.#meta.slot, this.#pages.nextPage - 1);
     await this.#file.write(this.#head, 0);
     await this.#file.sync();
     const metaPages = this.#head.subarray(0, metaBytes);
-    const checkpoint = { isWhole: isSynced, isClean: true, metaPages };
+    const checkpoint = { isWhole: isSynced, hasChecksums, metaPages };
     await writeCheckpoint(this.#disk, this.#dir, checkpointName, checkpoint);
   }
 

@@ -5,11 +5,19 @@ import type { TakeEntry } from '../../../../base/cursor.ts';
 import { yieldToLoop } from '../../../../base/end-of-turn.ts';
 import { limits } from '../../../config/limits.ts';
 import { type Bucket, buckets, type FileCommit, type LoadedRange } from '../backend.ts';
+import { FailedCheck, mismatchText } from '../checksums/damage.ts';
+import { sumText, Tally } from '../checksums/tally.ts';
 import { FileCursor, FileTables } from '../lmdb/file-cursor.ts';
 import { nodeHeadBytes } from '../lmdb/lmdb-page.ts';
 import type { TreePrefetch } from '../prefetch/tree-prefetch.ts';
 import type { NewStore } from './new-store.ts';
-import type { TreeBuilder } from './tree-builder.ts';
+import { type NewTree, SealedTrees } from './sealed-trees.ts';
+import { TreeBuilder } from './tree-builder.ts';
+
+type CopyOptions = {
+  readonly afterStep: (() => Promise<void>) | undefined;
+  readonly keepsChecksums: boolean;
+};
 
 /** A step without a prefetch. Its values may be large, and its pages on the disk. */
 const blindStep: LoadedRange = { entries: 16, bytes: 0, next: undefined };
@@ -17,25 +25,31 @@ const blindStep: LoadedRange = { entries: 16, bytes: 0, next: undefined };
 /**
  * Copies a pinned commit into `target`, a step in each turn of the event loop. The pages of a step
  * are loaded during the one before. It follows the trees only, so the free list cannot affect it.
+ *
+ * It verifies the records of a store that has checksums, and copies them as they are. The records
+ * of another store gain theirs on the way.
  */
 export async function copyPacked(
-  { fd, meta }: FileCommit,
+  { fd, meta, hasChecksums }: FileCommit,
   prefetchOf: (bucket: Bucket) => TreePrefetch,
   target: NewStore,
-  afterStep?: () => Promise<void>,
+  { afterStep, keepsChecksums }: CopyOptions,
 ): Promise<void> {
   const tables = new FileTables(meta, (...where) => readSync(fd, ...where));
+  const tally = hasChecksums ? new Tally() : undefined;
+  const sealed = keepsChecksums && !hasChecksums ? new SealedTrees(target) : undefined;
   for (const bucket of buckets) {
     const root = tables.rootOf(bucket);
-    if (root.page === undefined) continue;
+    // After a rollback to an earlier release, `checksums` has outdated records.
+    if (root.page === undefined || (sealed !== undefined && bucket === 'checksums')) continue;
     const prefetch = prefetchOf(bucket);
     // A prefetch fails at a damaged page, which the cursor then describes.
     const load = async (from: Uint8Array | undefined): Promise<LoadedRange> =>
       from === undefined
         ? blindStep
         : await prefetch.range({ ...limits.copyStep, from, to: undefined }).catch(() => blindStep);
-    const tree = target.newTree(bucket);
-    const copy = new TableCopy(new FileCursor(tables, root), tree);
+    const tree = (sealed ?? target).newTree(bucket);
+    const copy = new TableCopy(bucket, new FileCursor(tables, root), tree, tally);
     for (let loading = load(emptyBytes); ; ) {
       const { entries, next } = await loading;
       loading = load(next);
@@ -45,17 +59,24 @@ export async function copyPacked(
     }
     target.setRoot(bucket, tree.finish());
   }
+  sealed?.finish();
+  const [mismatch] = tally?.mismatches() ?? [];
+  if (mismatch !== undefined) throw new FailedCheck(`the store is damaged: ${sumText(mismatch)}`);
 }
 
 class TableCopy {
   readonly #cursor: FileCursor;
-  readonly #tree: TreeBuilder;
+  readonly #bucket: Bucket;
+  readonly #tree: NewTree;
+  readonly #tally: Tally | undefined;
   #scratchValue = Buffer.alloc(0);
   /** The cursor reads all leaves into one buffer. */
   #leaf: { readonly page: Buffer; readonly view: DataView } | undefined;
   #left = 0;
 
-  constructor(cursor: FileCursor, tree: TreeBuilder) {
+  constructor(bucket: Bucket, cursor: FileCursor, tree: NewTree, tally: Tally | undefined) {
+    this.#bucket = bucket;
+    this.#tally = tally;
     this.#cursor = cursor;
     this.#tree = tree;
   }
@@ -70,19 +91,31 @@ class TableCopy {
         this.#scratchValue = Buffer.allocUnsafeSlow(2 * valueBytes);
       }
       cursor.copyValue(this.#scratchValue, 0, 0, valueBytes);
+      this.#verify(key, 0, key.length, this.#scratchValue, 0, valueBytes);
       this.#tree.add(key, 0, key.length, this.#scratchValue, 0, valueBytes);
       this.#left -= 1;
     }
     return true;
   }
 
-  readonly #take: TakeEntry = (page, keyStart, _valueStart, end) => {
+  readonly #take: TakeEntry = (page, keyStart, valueStart, end) => {
     if (this.#left === 0) return false;
+    this.#left -= 1;
+    this.#verify(page, keyStart, valueStart, page, valueStart, end);
+    if (!(this.#tree instanceof TreeBuilder)) {
+      this.#tree.add(page, keyStart, valueStart - keyStart, page, valueStart, end);
+      return true;
+    }
     if (page !== this.#leaf?.page) {
       this.#leaf = { page, view: new DataView(page.buffer, page.byteOffset, page.length) };
     }
     this.#tree.copyNode(this.#leaf.view, keyStart - nodeHeadBytes, end);
-    this.#left -= 1;
     return true;
   };
+
+  #verify(key: Uint8Array, from: number, to: number, value: Buffer, start: number, end: number) {
+    if (this.#tally?.add(this.#bucket, key, from, to, value, start, end) !== false) return;
+    const finding = mismatchText(this.#bucket, key.subarray(from, to));
+    throw new FailedCheck(`the store is damaged: ${finding}`);
+  }
 }

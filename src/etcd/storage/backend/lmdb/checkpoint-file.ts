@@ -9,7 +9,7 @@ import {
 /*
  * The file that restores an lmdb file after a power loss (docs/adr/0003-durability.md).
  *
- *   magic "etcdtsCP" | format u32 | page size u32 | word: length u8, ASCII padded to 30 | clean u8
+ *   magic "etcdtsCP" | format u32 | page size u32 | word: length u8, ASCII padded to 30 | mark u8
  *   | { inode u64 | birth time u64 } of this file and of the lmdb file, or zeros
  *   | meta page 0 | meta page 1 | CRC-32C of everything before, u32          (little endian)
  *
@@ -19,15 +19,16 @@ import {
  * bytes, and rolls back when it differs. Releases up to 0.6.0 take the inodes for padding. The file
  * is replaced atomically: write under another name, sync, rename, sync the folder.
  *
- * Releases up to 0.8 take `clean` for padding, and replace the file before they write to the store.
- * So the mark is gone once any of them may have written.
+ * The mark 2 says that every record has a checksum. Releases up to 0.9 do not keep it, and replace
+ * this file before they write to the store. So the mark is gone once any of them may have written.
  */
 const magic = Buffer.from('etcdtsCP', 'latin1');
 const formatVersion = 1;
 const headerBytes = 8 + 4 + 4 + 64;
 const wordBytesMax = 63;
 const filesAt = headerBytes - 32;
-const cleanAt = filesAt - 1;
+const markAt = filesAt - 1;
+const checksumsMark = 2;
 const wholeWord = 'whole';
 /** Offsets of the last page number and the transaction id in a meta page, u64 each. */
 const lastPageAt = 24 + 120;
@@ -36,8 +37,7 @@ const transactionAt = 24 + 128;
 export type Checkpoint = {
   /** Every page up to the last was written and synced, so the file has no gaps. */
   readonly isWhole: boolean;
-  /** No release that leaves freed memory in unused parts of pages can have written the file. */
-  readonly isClean?: boolean;
+  readonly hasChecksums?: boolean;
   /** lmdb's two meta pages; undefined before the first checkpoint. */
   readonly metaPages: Uint8Array | undefined;
   /** `encodeIdentities` of the files that it was written to and for. A copy has others. */
@@ -59,7 +59,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
   bytes.writeUInt32LE(pagesBytes / 2, 12);
   bytes.writeUInt8(word.length, 16);
   word.copy(bytes, 17);
-  if (checkpoint.isClean === true) bytes.writeUInt8(1, cleanAt);
+  if (checkpoint.hasChecksums === true) bytes.writeUInt8(checksumsMark, markAt);
   if (checkpoint.files !== undefined) bytes.set(checkpoint.files, filesAt);
   if (pages !== undefined) bytes.set(pages, headerBytes);
   bytes.writeUInt32LE(crc32c(bytes.subarray(0, bytes.length - 4)), bytes.length - 4);
@@ -86,7 +86,7 @@ export function decodeCheckpoint(input: Uint8Array): Checkpoint {
   const hasFiles = 17 + wordBytes <= filesAt && files.some((byte) => byte !== 0);
   return {
     ...(hasFiles && { files }),
-    ...(17 + wordBytes <= cleanAt && bytes[cleanAt] === 1 && { isClean: true }),
+    ...(17 + wordBytes <= markAt && bytes[markAt] === checksumsMark && { hasChecksums: true }),
     isWhole: bytes.toString('latin1', 17, 17 + wordBytes) === wholeWord,
     metaPages: pagesBytes === 0 ? undefined : bytes.subarray(headerBytes, headerBytes + pagesBytes),
   };

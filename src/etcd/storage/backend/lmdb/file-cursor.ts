@@ -3,6 +3,7 @@ import { ScratchBuffer } from '../../../../base/buffers/scratch-buffer.ts';
 import { utf8Text } from '../../../../base/bytes.ts';
 import { type Cursor, copyBytes, type TakeEntry } from '../../../../base/cursor.ts';
 import type { Bucket, OpenCursor } from '../backend.ts';
+import { FailedCheck } from '../checksums/damage.ts';
 import type { ScanAhead } from '../prefetch/scan-ahead.ts';
 import { type Mapping, mappedRead, type Read } from './file-mapping.ts';
 import {
@@ -50,7 +51,8 @@ export function fileCursors(
     ahead.reading(position, length);
     return readSync(file, target, at, length, position);
   });
-  return (bucket) => new FileCursor(tables, tables.rootOf(bucket));
+  return (bucket, { from } = {}) =>
+    new FileCursor(tables, tables.rootOf(bucket), from && { from, to: undefined });
 }
 
 /** The tables of one commit, and checked reads of their pages. */
@@ -153,6 +155,14 @@ export class FileCursor implements Cursor {
     return true;
   }
 
+  /** Makes `next` begin with the entry before the bounds. False if that is in another leaf. */
+  stepBack(): boolean {
+    const leaf = this.#path[0];
+    if (leaf === undefined || leaf.next === 0) return false;
+    leaf.next -= 1;
+    return true;
+  }
+
   copyValue(target: Uint8Array, at: number, start: number, end: number): void {
     const { page } = this.#path[0] as Level;
     if (nodeFlagsAt(page, this.#node) === nodeFlag.bigData) {
@@ -227,5 +237,5 @@ export class FileCursor implements Cursor {
 }
 
 function damaged(reason: string): Error {
-  return new Error(`the store is damaged: ${reason}`);
+  return new FailedCheck(`the store is damaged: ${reason}`);
 }

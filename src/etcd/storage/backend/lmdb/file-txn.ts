@@ -4,7 +4,7 @@ import { ScratchBuffer } from '../../../../base/buffers/scratch-buffer.ts';
 import { systemClock } from '../../../../base/clock.ts';
 import { Budget } from '../../../../base/steps.ts';
 import { limits } from '../../../config/limits.ts';
-import type { Bucket, Entry, FileCommit, PinnedRead, RangeOptions } from '../backend.ts';
+import type { Bucket, Entry, FileCommit, PinnedRead, RangeOptions, Side } from '../backend.ts';
 import { ValueRef } from '../value-ref.ts';
 import { FileCursor, FileTables } from './file-cursor.ts';
 import { mappedRead } from './file-mapping.ts';
@@ -94,18 +94,24 @@ export class FileTxn implements PinnedRead {
     bucket: Bucket,
     from: Uint8Array,
     to: Uint8Array | undefined,
-    { reverse, isBorrowed, limit = Number.POSITIVE_INFINITY }: RangeOptions = {},
+    { reverse, isBorrowed, offset = 0, limit = Number.POSITIVE_INFINITY }: RangeOptions = {},
   ): Iterable<Entry> {
     assert(reverse !== true, 'the file is read forwards');
     const cursor = new FileCursor(this.#tables, this.#tables.rootOf(bucket), { from, to });
     const scratchValue = new ScratchBuffer();
-    for (let count = 0; count < limit && cursor.next(); count++) {
-      const { key, valueBytes } = cursor;
-      scratchValue.reserve(valueBytes);
-      cursor.copyValue(scratchValue.bytes, 0, 0, valueBytes);
-      const value = scratchValue.upTo(valueBytes);
-      yield isBorrowed === true ? [key, value] : [Buffer.from(key), Buffer.from(value)];
+    for (let count = -offset; count < limit && cursor.next(); count++) {
+      if (count < 0) continue;
+      const entry = entryOf(cursor, scratchValue);
+      yield isBorrowed === true ? entry : [Buffer.from(entry[0]), Buffer.from(entry[1])];
     }
+  }
+
+  /** Its search stays in one leaf, so a damaged record in the leaf before cannot mislead it. */
+  neighbour(bucket: Bucket, key: Uint8Array, side: Side): Entry | undefined {
+    const bounds = { from: key, to: undefined };
+    const cursor = new FileCursor(this.#tables, this.#tables.rootOf(bucket), bounds);
+    const isThere = (side === 'after' || cursor.stepBack()) && cursor.next();
+    return isThere ? entryOf(cursor, new ScratchBuffer()) : undefined;
   }
 
   count(): number {
@@ -147,6 +153,13 @@ export class FileTxn implements PinnedRead {
     one.reader = this;
     return one;
   }
+}
+
+function entryOf(cursor: FileCursor, scratchValue: ScratchBuffer): Entry {
+  const { key, valueBytes } = cursor;
+  scratchValue.reserve(valueBytes);
+  cursor.copyValue(scratchValue.bytes, 0, 0, valueBytes);
+  return [key, scratchValue.upTo(valueBytes)];
 }
 
 function makeRoomFor(number: number): Kept {

@@ -1,4 +1,4 @@
-import fs, { closeSync, fstatSync, openSync, statfsSync } from 'node:fs';
+import fs, { closeSync, fstatSync, openSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 import type { open, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
@@ -6,11 +6,11 @@ import { assert } from '../../../../base/assert.ts';
 import { utf8Bytes, utf8Text } from '../../../../base/bytes.ts';
 import type { Clock } from '../../../../base/clock.ts';
 import type { Log } from '../../../../base/log.ts';
+import { exitError } from '../../../../base/reports/exit-reason.ts';
 import { limits } from '../../../config/limits.ts';
 import { leadsTo, movedError } from '../../file-system/anchored-disk.ts';
 import { type Disk, type FileIdentity, withPath } from '../../file-system/disk.ts';
 import { unsyncedDisk } from '../../file-system/unsynced-disk.ts';
-import { blockBytes } from '../../file-system/volume-space.ts';
 import {
   type Bucket,
   buckets,
@@ -27,9 +27,11 @@ import {
 } from '../backend.ts';
 import { NewStore } from '../bulk-load/new-store.ts';
 import { copyPacked } from '../bulk-load/packed-copy.ts';
+import { keyCrcOf, sideKey, sideValue } from '../checksums/record-checksum.ts';
+import type { PageRun } from '../prefetch/page-loader.ts';
 import { ScanAhead, scanStepBytes } from '../prefetch/scan-ahead.ts';
 import { StorePrefetch } from '../prefetch/store-prefetch.ts';
-import type { FileBackend } from '../replaceable-backend.ts';
+import type { FileBackend, WalkOptions } from '../replaceable-backend.ts';
 import { bucketNumber } from '../write-behind/pending-writes.ts';
 import { type Checkpoint, pageCountOf, writeCheckpoint } from './checkpoint-file.ts';
 import { fileCursors } from './file-cursor.ts';
@@ -37,6 +39,7 @@ import { FileGaps } from './file-gaps.ts';
 import { type Mapping, mappingOf } from './file-mapping.ts';
 import { FreeListSorter, loadedSlotsMax } from './free-list.ts';
 import { CommitInstructions, type WriterThread } from './lmdb-commit.ts';
+import { maybeWriteFailure } from './lmdb-errors.ts';
 import {
   checkAddressSpace,
   checkBindingVersion,
@@ -46,7 +49,7 @@ import {
   prepareOpen,
 } from './lmdb-open.ts';
 import { type Meta, newestMeta } from './lmdb-page.ts';
-import { type Db, type Dbs, LmdbTxn, type Pin } from './lmdb-txn.ts';
+import { type Db, type Dbs, LmdbTxn, type Pin, pooledCopy } from './lmdb-txn.ts';
 import { type PageWrite, writePages, writePagesSync } from './page-writes.ts';
 import {
   checkpointName,
@@ -61,6 +64,7 @@ import {
 import { renewReader, type SharedReader } from './shared-reader.ts';
 import { ensureStoreId } from './store-id.ts';
 import { verifyCheckpoint } from './verify-checkpoint.ts';
+import { checkBeforeOpen, walkCommit } from './walk-commit.ts';
 
 const formatVersion = '1';
 const formatKey = Buffer.from('format');
@@ -89,6 +93,11 @@ export type LmdbOptions = {
   readonly isSynced?: boolean;
   /** Sizes the map. The store may be larger, or grow larger. */
   readonly quotaBytes?: number;
+  /**
+   * The caller writes only through `withChecksums`. Otherwise the store loses its mark, as it does
+   * under an earlier release, and its copies gain no checksums.
+   */
+  readonly keepsChecksums?: boolean;
   /** For metrics. */
   readonly commitMeter?: CommitMeter | undefined;
 };
@@ -120,7 +129,7 @@ type Internals = SharedReader & {
  * docs/adr/0003-durability.md describes the steps and what a crash in each leaves.
  */
 export class LmdbBackend implements CommittingBackend, FileBackend {
-  readonly mayHoldFreedMemory: boolean;
+  readonly hasChecksums: boolean;
   readonly #options: LmdbOptions;
   readonly #root: RootDatabase<Uint8Array, Uint8Array>;
   readonly #dbs: Dbs;
@@ -163,6 +172,9 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     checkBindingVersion(requireHere.resolve('lmdb'));
     await verifyCheckpoint(options);
     const checkpoint = await prepareFile(options);
+    if (checkpoint?.hasChecksums === true) {
+      await withPath(options.disk, `${options.dir}/${dataName}`, checkBeforeOpen);
+    }
     let backend: LmdbBackend | undefined;
     try {
       // The constructor creates missing tables.
@@ -181,7 +193,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       checkpoint?.metaPages !== undefined && checkpoint.isWhole
         ? pageCountOf(checkpoint.metaPages)
         : metaPageCount;
-    this.mayHoldFreedMemory = checkpoint !== undefined && checkpoint.isClean !== true;
+    const isMarked = checkpoint === undefined || checkpoint.hasChecksums === true;
+    this.hasChecksums = isMarked && options.keepsChecksums === true;
     this.#options = options;
     this.#root = openRoot(path, { quotaBytes: options.quotaBytes });
     keepLocksInMemory(path);
@@ -195,7 +208,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     // Pin before the first write transaction, while the state matches the checkpoint on disk.
     this.#checkpointPin = this.#pinLatest();
     this.#dbs = openBuckets(this.#root);
-    this.#renewReader();
+    this.renewReader();
     this.#txn = new LmdbTxn(this.#dbs, undefined);
     this.#latest = new LmdbTxn(this.#dbs, undefined, true);
     this.#commits = new CommitInstructions(writingThread(this.#root, this.#dbs));
@@ -236,12 +249,12 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return this.#knownMeta;
   }
 
-  #renewReader(): void {
+  renewReader(): void {
     renewReader(this.#root as unknown as Internals);
   }
 
   #forgetLastCommit(): void {
-    this.#renewReader();
+    this.renewReader();
     this.#knownSizeBytes = undefined;
     this.#knownInUseBytes = undefined;
     this.#knownMeta = undefined;
@@ -282,7 +295,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
         while (this.#committing !== undefined) await this.#committing;
         if (this.#failure !== undefined) return undefined;
         const meta = newestMeta(readMetaPages(fd()));
-        return { fd: fd(), meta, mapping: this.#mappingOf(fd()) };
+        return { fd: fd(), meta, mapping: this.#mappingOf(fd()), hasChecksums: this.hasChecksums };
       } catch {
         // The pin is closed, or the disk has failed, which the writer reports.
         return undefined;
@@ -318,7 +331,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
    */
   #prepareTransaction(changes?: Changes): readonly PageWrite[] {
     this.#root.transactionSync(() => ABORT);
-    this.#renewReader();
+    this.renewReader();
     const reachedBytes = this.sizeBytes() + mapMarginBytes;
     if (reachedBytes <= this.#mapBytes) return this.#freeList.sortIfDue(this.sizeBytes(), changes);
     // The binding adds a map of twice the size when the file outgrows the last one.
@@ -446,26 +459,34 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
 
   /** `close` must wait for it. */
   async copyTo(dir: string, afterStep?: () => Promise<void>): Promise<void> {
-    const { disk, log, isSynced = true } = this.#options;
-    const empty = await LmdbBackend.open({ dir, disk: unsyncedDisk(disk), log, isSynced: false });
+    const { isSynced = true, keepsChecksums = false } = this.#options;
+    await createEmptyStore({ ...this.#options, dir });
+    const target = await NewStore.open(this.#options.disk, dir);
     try {
-      // The copy brings its own, and only an empty table can get a new tree.
-      empty.write((txn) => txn.delete('local', formatKey));
+      await this.#withCommit(async (commit) => {
+        const prefetchOf = (bucket: Bucket) => this.#prefetcher().table(commit.meta, bucket);
+        await copyPacked(commit, prefetchOf, target, { afterStep, keepsChecksums });
+      });
+      await target.finish(isSynced, keepsChecksums);
     } finally {
-      await empty.close();
+      await target.close();
     }
-    const target = await NewStore.open(disk, dir);
-    let pin: PinnedRead | undefined;
+  }
+
+  /** `close` must wait for it. */
+  walk(options: WalkOptions): Promise<void> {
+    const load = (runs: readonly PageRun[]) => this.#prefetcher().load(runs);
+    return this.#withCommit((commit) => walkCommit(commit, load, options));
+  }
+
+  async #withCommit(use: (commit: FileCommit) => Promise<void>): Promise<void> {
+    const pin = this.pin();
     try {
-      pin = this.pin();
       const commit = await pin.laterCommit?.();
       if (commit === undefined) throw this.#failure ?? new Error('the store cannot be read');
-      const prefetchOf = (bucket: Bucket) => this.#prefetcher().table(commit.meta, bucket);
-      await copyPacked(commit, prefetchOf, target, afterStep);
-      await target.finish(isSynced);
+      await use(commit);
     } finally {
-      pin?.close();
-      await target.close();
+      pin.close();
     }
   }
 
@@ -497,14 +518,21 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     const bytes = this.#txn.get('local', formatKey);
     const found = bytes === undefined ? formatVersion : utf8Text(bytes);
     if (found !== formatVersion) {
-      throw new Error(`${this.#options.dir} has store format ${found}, this is ${formatVersion}`);
+      const message = `${this.#options.dir} has store format ${found}, this is ${formatVersion}`;
+      // A later format would have another mark.
+      throw exitError(this.hasChecksums ? 'DamagedData' : 'Other', message);
     }
-    this.write((txn) => txn.put('local', formatKey, utf8Bytes(formatVersion)));
+    this.write((txn) => {
+      const value = utf8Bytes(formatVersion);
+      txn.put('local', formatKey, value);
+      if (bytes !== undefined || !this.hasChecksums) return;
+      txn.put('checksums', sideKey('local', formatKey), sideValue(keyCrcOf(formatKey), value));
+    });
   }
 
   #pinLatest(): Pin {
     // Otherwise the binding may hand out the transaction that earlier reads used.
-    this.#renewReader();
+    this.renewReader();
     return this.#root.useReadTransaction();
   }
 
@@ -567,7 +595,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       const path = `${dir}/${dataName}`;
       if (!(await withPath(disk, path, (route) => leadsTo(route, this.#fd))))
         throw movedError(path);
-      const checkpoint = { isWhole: isSynced, isClean: !this.mayHoldFreedMemory, metaPages };
+      const checkpoint = { isWhole: isSynced, hasChecksums: this.hasChecksums, metaPages };
       await writeCheckpoint(disk, dir, checkpointName, checkpoint, this.#identity);
     } catch (cause) {
       pin.done();
@@ -581,6 +609,16 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     this.#checkpointPin.done();
     this.#checkpointPin = pin;
     this.#sizeAtCheckpoint = sizeBytes;
+  }
+}
+
+/** Makes a store for `NewStore`. It has no record, because only an empty table can get a new tree. */
+export async function createEmptyStore({ dir, disk, log }: LmdbOptions): Promise<void> {
+  const empty = await LmdbBackend.open({ dir, disk: unsyncedDisk(disk), log, isSynced: false });
+  try {
+    empty.write((txn) => txn.delete('local', formatKey));
+  } finally {
+    await empty.close();
   }
 }
 
@@ -625,14 +663,6 @@ function openRoot(path: string, needs: OpenNeeds): RootDatabase<Uint8Array, Uint
   } as LmdbOpenOptions);
 }
 
-/** Adds context to lmdb's numeric errors, which say only "I/O error" for a full or broken disk. */
-function maybeWriteFailure(dir: string, cause: unknown): Error | undefined {
-  if (typeof (cause as { code?: unknown }).code !== 'number') return undefined;
-  const stats = statfsSync(dir);
-  const room = `the disk has ${stats.bavail * blockBytes(stats)} bytes free`;
-  return new Error(`cannot write to ${dir}/${dataName}, ${room}`, { cause });
-}
-
 /** The transaction of the oldest pin or cursor, from lmdb's table: `process thread transaction`. */
 function oldestReader(root: RootDatabase<Uint8Array, Uint8Array>): number {
   const rows = [...root.readerList().matchAll(/^ *\d+ [0-9a-f]+ (\d+)$/gm)];
@@ -650,17 +680,6 @@ function openBuckets(root: RootDatabase<Uint8Array, Uint8Array>): Dbs {
   }
   Object.assign(opened.history as Db, { decoderCopies: true, decoder: { decode: pooledCopy } });
   return opened as Dbs;
-}
-
-/**
- * Copies a range's value out of the binding's scratch buffer. The binding's own copy allocates an
- * ArrayBuffer per record, which dominates a scan of the history.
- */
-function pooledCopy(bytes: Buffer & { readonly isGlobal?: boolean }): Buffer {
-  if (bytes.isGlobal !== true) return bytes;
-  const copy = Buffer.allocUnsafe(bytes.length);
-  bytes.copy(copy, 0, 0, bytes.length);
-  return copy;
 }
 
 function writingThread(root: RootDatabase<Uint8Array, Uint8Array>, dbs: Dbs): WriterThread {

@@ -32,6 +32,10 @@ export const bodyBytes = pageBytes - headerBytes;
 /** lmdb moves a value to overflow pages if its node would be larger, so that any two nodes fit. */
 export const nodeBytesMax = bodyBytes / 2 - 2;
 export const overflowRefBytes = 24;
+/** lmdb's own bound for the depth of a tree. */
+export const depthMax = 32;
+/** What findings call the tree that has the roots of all tables. */
+export const tablesName = 'table of tables';
 
 export const pageFlag = { branch: 1, leaf: 2, overflow: 4, meta: 8 } as const;
 export const kindMask = 0x6f;
@@ -228,7 +232,7 @@ export function nodeBytes(page: Buffer, node: number, isLeafPage: boolean): numb
   return head + valueLengthAt(page, node);
 }
 
-export type KeyOrder = (a: Uint8Array, b: Uint8Array) => number;
+type KeyOrder = (a: Uint8Array, b: Uint8Array) => number;
 
 /** Keys from `from` on and below `to`; undefined: no bound. */
 export type KeyBounds = { readonly from: Buffer | undefined; readonly to: Buffer | undefined };
@@ -240,23 +244,32 @@ export type KeyBounds = { readonly from: Buffer | undefined; readonly to: Buffer
 export function keyOrderProblem(
   page: Buffer,
   { from, to }: KeyBounds,
-  order: KeyOrder,
+  order?: KeyOrder,
 ): string | undefined {
   const first = isLeaf(page) ? 0 : 1;
   const count = keyCountOf(page);
-  let before = from;
-  for (let i = first; i < count; i++) {
-    const key = keyAt(page, nodeAt(page, i));
-    // Only a leaf may start with a key equal to its lower bound.
-    const step = before === undefined ? 1 : order(key, before);
-    if (step < 0 || (step === 0 && !(first === 0 && i === 0))) {
-      const what = i === first ? 'where the page above says' : `behind element ${i - 1}`;
-      return `the key of element ${i} does not sort ${what}`;
-    }
-    before = key;
+  if (count === first) return undefined;
+  const compare = (element: number, key: Buffer): number =>
+    order ? order(keyAt(page, nodeAt(page, element)), key) : compareKeyAt(page, element, key);
+  // Only a leaf may start with a key equal to its lower bound.
+  const firstStep = from === undefined ? 1 : compare(first, from);
+  if (firstStep < 0 || (firstStep === 0 && first === 1)) {
+    return `the key of element ${first} does not sort where the page above says`;
   }
-  if (to === undefined || before === undefined || count === first) return undefined;
-  return order(before, to) < 0 ? undefined : 'its last key belongs to the next page';
+  for (let i = first + 1; i < count; i++) {
+    const step = order ? compare(i, keyAt(page, nodeAt(page, i - 1))) : stepTo(page, i);
+    if (!(step > 0)) return `the key of element ${i} does not sort behind element ${i - 1}`;
+  }
+  if (to === undefined || compare(count - 1, to) < 0) return undefined;
+  return 'its last key belongs to the next page';
+}
+
+/** Compares an element's key with the one before it, without a view of either. */
+function stepTo(page: Buffer, element: number): number {
+  const node = nodeAt(page, element);
+  const before = nodeAt(page, element - 1);
+  const [start, length] = [node + nodeHeadBytes, u16(page, node + 6)];
+  return comparePlaced(page, start, length, page, before + nodeHeadBytes, u16(page, before + 6));
 }
 
 /** The key bounds for the child page of a branch element. */

@@ -6,6 +6,7 @@ import type {
   PartialCount,
   PinnedRead,
   RangeOptions,
+  Side,
   WriteTxn,
 } from '../backend.ts';
 import type { ValueRef } from '../value-ref.ts';
@@ -31,28 +32,56 @@ export type Pin = { done(): void };
 const firstKey = Buffer.from([0]);
 const appendOption = { append: true };
 
-const scratchKey = new ScratchBuffer();
-const scratchValue = new ScratchBuffer();
-const lendingTables = new WeakMap<Db, Db>();
-/** Replaces the binding's decoders, which allocate. Any other read overwrites their input. */
-const lendingDecoders = {
-  readKey: (bytes: Uint8Array, start: number, end: number) => scratchKey.copyOf(bytes, start, end),
-  decoder: { decode: (bytes: Uint8Array, length: number) => scratchValue.copyOf(bytes, 0, length) },
-  decoderCopies: true,
-};
+/** The same table, with ranges that yield their entries in scratch buffers of their own. */
+function lendingTable(table: Db): Db {
+  const [scratchKey, scratchValue] = [new ScratchBuffer(), new ScratchBuffer()];
+  // These replace the binding's decoders, which allocate. Any other read overwrites their input.
+  return Object.assign(Object.create(Object.getPrototypeOf(table)) as Db, table, {
+    readKey: (bytes: Uint8Array, start: number, end: number) =>
+      scratchKey.copyOf(bytes, start, end),
+    decoder: {
+      decode: (bytes: Uint8Array, length: number) => scratchValue.copyOf(bytes, 0, length),
+    },
+    decoderCopies: true,
+  });
+}
 
-/** The same table, with ranges that yield borrowed entries. */
-function lending(table: Db): Db {
-  let lender = lendingTables.get(table);
-  if (lender === undefined) {
-    lender = Object.assign(
-      Object.create(Object.getPrototypeOf(table)) as Db,
-      table,
-      lendingDecoders,
-    );
-    lendingTables.set(table, lender);
+/** A range that is made once and begun many times, which saves most of a short one's cost. */
+class Search {
+  readonly #options: { start: Uint8Array; transaction: Pin | undefined };
+  readonly #range: ReturnType<Db['getRange']>;
+
+  constructor(table: Db, side: Side) {
+    const backwards = { reverse: true, exclusiveStart: true, end: undefined };
+    this.#options = {
+      ...(side === 'before' && backwards),
+      start: firstKey,
+      transaction: undefined,
+    };
+    this.#range = lendingTable(table).getRange(this.#options);
   }
-  return lender;
+
+  first(key: Uint8Array, pin: Pin | undefined): Entry | undefined {
+    this.#options.start = key;
+    this.#options.transaction = pin;
+    const entries = this.#range[Symbol.iterator]();
+    const step = entries.next();
+    entries.return?.();
+    return step.done === true ? undefined : [step.value.key, step.value.value];
+  }
+}
+
+type Readers = Record<Side, Search> & { readonly lending: Db };
+const readers = new WeakMap<Db, Readers>();
+
+function readersOf(table: Db): Readers {
+  let own = readers.get(table);
+  if (own === undefined) {
+    const [before, after] = [new Search(table, 'before'), new Search(table, 'after')];
+    own = { before, after, lending: lendingTable(table) };
+    readers.set(table, own);
+  }
+  return own;
 }
 
 /** Reads and writes of one transaction: the current one, or the pinned one. */
@@ -84,11 +113,16 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
     to: Uint8Array | undefined,
     options?: RangeOptions,
   ): Iterable<Entry> {
-    const table = options?.isBorrowed === true ? lending(this.#dbs[bucket]) : this.#dbs[bucket];
+    const plain = this.#dbs[bucket];
+    const table = options?.isBorrowed === true ? readersOf(plain).lending : plain;
     const bounds = this.#rangeOptions(from, to, options);
     if (options?.keysOnly === true)
       for (const key of table.getKeys(bounds)) yield [key, emptyBytes];
     else for (const { key, value } of table.getRange(bounds)) yield [key, value];
+  }
+
+  neighbour(bucket: Bucket, key: Uint8Array, side: Side): Entry | undefined {
+    return readersOf(this.#dbs[bucket])[side].first(key, this.#pin);
   }
 
   count(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): number {
@@ -142,7 +176,19 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
         ? { start: to, end: start, reverse: true, exclusiveStart: true, inclusiveEnd: true }
         : { start, end: to };
     if (options?.limit !== undefined) limits.limit = options.limit;
+    if (options?.offset !== undefined) limits.offset = options.offset;
     if (this.#pin !== undefined) limits.transaction = this.#pin;
     return limits;
   }
+}
+
+/**
+ * Copies a range's value out of the binding's scratch buffer. The binding's own copy allocates an
+ * ArrayBuffer per record, which dominates a scan of the history.
+ */
+export function pooledCopy(bytes: Buffer & { readonly isGlobal?: boolean }): Buffer {
+  if (bytes.isGlobal !== true) return bytes;
+  const copy = Buffer.allocUnsafe(bytes.length);
+  bytes.copy(copy, 0, 0, bytes.length);
+  return copy;
 }

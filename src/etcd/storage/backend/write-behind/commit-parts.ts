@@ -31,6 +31,7 @@ export type Commit = {
 };
 
 const otherBuckets = buckets.filter((name) => name !== 'history' && !derivedBuckets.includes(name));
+const lastKeyOnly = { reverse: true, limit: 1, keysOnly: true };
 const markPool = new ChunkPool(1);
 
 /** Yields each part once the one before it is committed to `below`. */
@@ -39,13 +40,14 @@ export function* splitCommit(commit: Commit, below: ReadTxn): Iterable<Changes> 
   const count = [...history, ...keys].reduce((sum, writes) => sum + writes.count, 0);
   const isSplit = count > partChangesMax;
   const wasPartial = partialMark(below) !== undefined;
-  let part = new Part();
+  const isEachKeyOnce = history.length <= 1 && keys.length <= 1;
+  let part = new Part(isEachKeyOnce);
   function* fill(writes: PendingWrites, ids?: readonly number[]): Iterable<Changes> {
     const end = ids?.length ?? writes.count;
     for (let at = 0; at < end; ) {
       if (isSplit && part.count >= partChangesMax) {
         yield part;
-        part = new Part();
+        part = new Part(isEachKeyOnce);
       }
       const to = isSplit ? Math.min(end, at + partChangesMax - part.count) : end;
       part.add(writes, ids, at, to);
@@ -54,7 +56,7 @@ export function* splitCommit(commit: Commit, below: ReadTxn): Iterable<Changes> 
   }
   const [marking, unmarking] = [new PendingWrites(markPool), new PendingWrites(markPool)];
   if (!wasPartial && (isSplit || !isWhole)) {
-    const [last] = below.range('history', emptyBytes, undefined, { reverse: true, limit: 1 });
+    const [last] = below.range('history', emptyBytes, undefined, lastKeyOnly);
     marking.set('local', partialKey, last?.[0] ?? emptyBytes);
     part.add(marking);
   }
@@ -84,7 +86,12 @@ type Slice = {
 
 class Part implements Changes {
   count = 0;
+  readonly isEachKeyOnce: boolean;
   readonly #slices: Slice[] = [];
+
+  constructor(isEachKeyOnce: boolean) {
+    this.isEachKeyOnce = isEachKeyOnce;
+  }
 
   add(
     writes: PendingWrites,

@@ -79,9 +79,12 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
       const id = writes.find(bucket, key, hash);
       if (id >= 0) return writes.placeOf(id, place);
     }
-    if (!this.#below.find(bucket, key, place)) return false;
-    if (this.fillsCache && !place.isOfScan) cache.fill(bucket, key, place.view());
-    return true;
+    const isFound = this.#below.find(bucket, key, place);
+    if (!this.fillsCache || place.isOfScan) return isFound;
+    if (isFound) cache.fill(bucket, key, place.view());
+    // A miss costs three searches, and the put of a new key looks it up twice.
+    else if (bucket === 'index' && key.length > 0) cache.fill(bucket, key, undefined);
+    return isFound;
   }
 
   range(
@@ -114,11 +117,11 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
 
   async cursors(access?: FileAccess): Promise<OpenCursor> {
     const open = await cursorsOf(this.#below, access);
-    return (bucket) => {
+    return (bucket, options) => {
       const pending = this.#laneOf(bucket).layers.map(({ writes }) => writes);
       return pending.some((writes) => writes.mayHaveIn(bucket, emptyBytes, undefined))
-        ? new MergedCursor(open(bucket), pending, bucket)
-        : open(bucket);
+        ? new MergedCursor(open(bucket, options), pending, bucket)
+        : open(bucket, options);
     };
   }
 

@@ -78,10 +78,10 @@ export class ReadCache {
     return this.layers;
   }
 
-  /** Adds a value read from the store. The key must be neither cached nor pending. */
-  fill(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
+  /** Adds a value read from the store, or its absence. The key is neither cached nor pending. */
+  fill(bucket: Bucket, key: Uint8Array, value: Uint8Array | undefined): void {
     if (!this.#isInDemand()) this.#empty();
-    else if (value.length <= valueBytesMax) this.#open().set(bucket, key, value);
+    else if ((value?.length ?? 0) <= valueBytesMax) this.#open().set(bucket, key, value);
   }
 
   /** Must be called for every commit, in order. */

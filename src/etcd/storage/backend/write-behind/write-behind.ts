@@ -15,7 +15,7 @@ import type {
 } from '../backend.ts';
 import { CountedPin } from '../counted-pin.ts';
 import { pageBytes } from '../lmdb/prepare-file.ts';
-import type { FileBackend } from '../replaceable-backend.ts';
+import type { FileBackend, WalkOptions } from '../replaceable-backend.ts';
 import { splitCommit } from './commit-parts.ts';
 import { Lane, type LaneView } from './lane.ts';
 import { LayeredTxn } from './layered-txn.ts';
@@ -224,8 +224,13 @@ export class WriteBehindBackend implements FileBackend {
     }
   }
 
-  get mayHoldFreedMemory(): boolean {
-    return this.#below.mayHoldFreedMemory === true;
+  get hasChecksums(): boolean | undefined {
+    return this.#below.hasChecksums;
+  }
+
+  /** Pending writes are not on the disk, so the walk need not wait for them. */
+  async walk(options: WalkOptions): Promise<void> {
+    await this.#below.walk?.(options);
   }
 
   /** The copy includes all writes made before the call, and any part of later ones. */

@@ -4,11 +4,11 @@ import {
   type RequestOp,
   type TxnRequest,
 } from '../../../proto/generated/etcdserverpb.ts';
-import type { Entry } from '../../../proto/generated/raftpb.ts';
-import { type KeyRange, keyRange } from '../mvcc/read-point.ts';
-import { maybeDecodeRequest } from './entry-request.ts';
+import { type KeyRange, keyRange } from './read-point.ts';
 
-/** The keys that entries will read, including both branches of each transaction. */
+export type Request = Partial<InternalRaftRequest>;
+
+/** The keys that requests will read, including both branches of each transaction. */
 export class PrefetchKeys {
   readonly keys: Uint8Array[] = [];
   /** Keys whose values are needed as well. */
@@ -16,14 +16,11 @@ export class PrefetchKeys {
   readonly ranges: KeyRange[] = [];
   readonly leases: bigint[] = [];
 
-  constructor(entries: readonly Entry[]) {
-    for (const entry of entries) {
-      const request = maybeDecodeRequest(entry);
-      if (request !== undefined) this.#addRequest(request);
-    }
+  constructor(requests: readonly Request[]) {
+    for (const request of requests) this.#addRequest(request);
   }
 
-  #addRequest(request: InternalRaftRequest): void {
+  #addRequest(request: Request): void {
     const { put, range, deleteRange, txn, leaseRevoke, replay } = request;
     for (const { key } of replay?.revision?.changes ?? []) this.keys.push(key);
     if (txn !== undefined) this.#addTxn(txn);

@@ -1,0 +1,212 @@
+import { emptyBytes } from '../../../base/bytes.ts';
+import { Budget } from '../../../base/steps.ts';
+import { DamageError } from '../../../proto/errors.ts';
+import {
+  Compare_CompareTarget,
+  type PutRequest,
+  type RequestOp,
+  type TxnRequest,
+} from '../../../proto/generated/etcdserverpb.ts';
+import type { Backend, ReadTxn } from '../../storage/backend/backend.ts';
+import { keyName } from '../../storage/backend/checksums/damage.ts';
+import { attachedKeys, isAttached } from '../../storage/backend/lease-keys.ts';
+import { ValueRef } from '../../storage/backend/value-ref.ts';
+import { IndexHead } from './index-record.ts';
+import type { KeyIndex } from './key-index.ts';
+import { findKeyValue } from './live-version.ts';
+import { shortKeyBytesMax } from './long-keys.ts';
+import { PrefetchKeys, type Request } from './prefetch-keys.ts';
+import type { ReadAhead } from './read-ahead.ts';
+import { keyRange } from './read-point.ts';
+import type { ReadBounds } from './sliced-read.ts';
+
+type Keys = { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array };
+
+export type CheckDepth = {
+  /** With known damage, it also reads the ranges of the response, and the tables that it writes. */
+  readonly isThorough: boolean;
+  /** The check of a user's rights reads the keys of a put's lease. */
+  readonly hasAuth: boolean;
+};
+
+/** Keys that a request does not name one by one. `from` moves on as they are checked. */
+type Span = {
+  from: Uint8Array;
+  readonly to: Uint8Array | undefined;
+  /** With a lease, the span is that of its keys. */
+  readonly lease: bigint | undefined;
+  readonly hasValues: boolean;
+  /** For the error. The caller's rights are not checked yet, so it names only what was sent. */
+  readonly subject: string;
+};
+
+const scratchHead = new IndexHead();
+const scratchPlace = new ValueRef();
+const scratchValue = new ValueRef({ isRequired: true });
+
+/**
+ * Reads the records that a write will need, before it is proposed. A committed entry that needs a
+ * damaged record would stop the member at every start. Both branches of a transaction count,
+ * because entries that are applied before it may change which one it takes.
+ */
+export function checkWrite(
+  { backend, index, bounds }: { backend: Backend; index: KeyIndex; bounds: ReadBounds },
+  request: Request,
+  depth: CheckDepth,
+  ahead: Pick<ReadAhead, 'isWorthwhile' | 'all' | 'query'>,
+  nextTurn: () => Promise<void>,
+): Promise<void> | undefined {
+  const check = new WriteCheck(index, depth);
+  const step = (keysMax = bounds.keysMax): void =>
+    backend.read((txn) => check.step(txn, new Budget(keysMax, bounds.bytesMax)));
+  const rest = async (): Promise<void> => {
+    for (let span = check.next; span !== undefined; span = check.next) {
+      const asked = { key: span.from, rangeEnd: span.to ?? Uint8Array.of(0), keysOnly: true };
+      const isCold = ahead.isWorthwhile && span.lease === undefined;
+      const loaded = isCold ? await ahead.query(asked) : undefined;
+      await nextTurn();
+      step(loaded?.keys);
+    }
+  };
+  if (ahead.isWorthwhile) {
+    const { keys, valued, leases } = new PrefetchKeys([request]);
+    return ahead.all(keys, valued, [], leases).then(async () => {
+      await nextTurn();
+      backend.read((txn) => check.begin(txn, request));
+      await rest();
+    });
+  }
+  backend.read((txn) => check.begin(txn, request));
+  if (check.next !== undefined) step();
+  return check.next && rest();
+}
+
+class WriteCheck {
+  readonly #index: KeyIndex;
+  readonly #isThorough: boolean;
+  readonly #hasAuth: boolean;
+  #spans: Span[] | undefined;
+
+  constructor(index: KeyIndex, { isThorough, hasAuth }: CheckDepth) {
+    this.#hasAuth = hasAuth;
+    this.#index = index;
+    this.#isThorough = isThorough;
+  }
+
+  /** Where the next `step` goes on; undefined when all is checked. */
+  get next(): Pick<Span, 'from' | 'to' | 'lease'> | undefined {
+    return this.#spans?.at(-1);
+  }
+
+  /** Checks the keys that the request names, and leaves its ranges to `step`. Throws DamageError. */
+  begin(txn: ReadTxn, request: Request): void {
+    const { put, deleteRange, leaseRevoke, replay } = request;
+    if (put !== undefined) return this.#put(txn, put);
+    if (request.txn !== undefined) return this.#txn(txn, request.txn);
+    if (deleteRange !== undefined) return this.#op(txn, { requestDeleteRange: deleteRange });
+    for (const change of replay?.revision?.changes ?? []) this.#keys(txn, change, false);
+    if (leaseRevoke === undefined) return;
+    const subject = 'the keys of that lease';
+    this.#add({
+      from: emptyBytes,
+      to: undefined,
+      lease: leaseRevoke.ID,
+      hasValues: false,
+      subject,
+    });
+  }
+
+  /** Goes on until the budget is spent. Throws DamageError. */
+  step(txn: ReadTxn, budget: Budget): void {
+    for (let span = this.#spans?.at(-1); span && !budget.isSpent; span = this.#spans?.at(-1)) {
+      try {
+        const next = this.#some(txn, span, budget);
+        if (next === undefined) this.#spans?.pop();
+        else span.from = new Uint8Array(next);
+      } catch (error) {
+        throw error instanceof DamageError ? error.about(span.subject) : error;
+      }
+    }
+  }
+
+  #txn(txn: ReadTxn, { compare, success, failure }: TxnRequest): void {
+    for (const one of compare) this.#keys(txn, one, one.target === Compare_CompareTarget.VALUE);
+    for (const op of success) this.#op(txn, op);
+    for (const op of failure) this.#op(txn, op);
+  }
+
+  #op(txn: ReadTxn, op: Partial<RequestOp>): void {
+    const { requestPut, requestRange: range, requestDeleteRange: deletion, requestTxn } = op;
+    if (requestPut !== undefined) this.#put(txn, requestPut);
+    else if (requestTxn !== undefined) this.#txn(txn, requestTxn);
+    else if (deletion !== undefined) {
+      const isRead = this.#isThorough || deletion.rangeEnd.length === 0;
+      this.#keys(txn, deletion, deletion.prevKv && isRead);
+    } else if (range !== undefined && this.#isThorough) {
+      this.#keys(txn, range, !range.keysOnly && !range.countOnly);
+    }
+  }
+
+  #put(txn: ReadTxn, put: PutRequest): void {
+    const { key, lease, ignoreValue, prevKv } = put;
+    this.#key(txn, key, ignoreValue || prevKv);
+    if (lease !== 0n && this.#hasAuth) attachedKeys(txn, lease, emptyBytes, 2);
+    if (lease !== 0n && this.#isThorough) isAttached(txn, lease, key);
+  }
+
+  #keys(txn: ReadTxn, { key, rangeEnd = emptyBytes }: Keys, hasValues: boolean): void {
+    if (rangeEnd.length === 0) return this.#key(txn, key, hasValues);
+    const range = keyRange(key, rangeEnd);
+    const subject = `the range from ${keyName(key)}`;
+    if (range !== undefined) this.#add({ ...range, lease: undefined, hasValues, subject });
+  }
+
+  #key(txn: ReadTxn, key: Uint8Array, hasValue: boolean): void {
+    if (key.length === 0) return;
+    try {
+      const isFound = this.#index.find(txn, key, scratchPlace);
+      if (isFound && (hasValue || this.#isThorough)) {
+        this.#record(txn, key, scratchPlace.view(), hasValue);
+      }
+    } catch (error) {
+      throw error instanceof DamageError ? error.about(keyName(key)) : error;
+    }
+  }
+
+  /** Returns the length of the value that it has read. */
+  #record(txn: ReadTxn, key: Uint8Array, record: Uint8Array, hasValue: boolean): number {
+    scratchHead.read(record);
+    const { main, sub, tombstone } = scratchHead;
+    if (this.#isThorough) {
+      const lease = scratchHead.leaseIn(record);
+      if (lease !== 0n) isAttached(txn, lease, key);
+      if (key.length <= shortKeyBytesMax) txn.get('graves', key);
+    }
+    if (!hasValue || tombstone) return 0;
+    findKeyValue(txn, main, sub, scratchValue);
+    return scratchValue.end - scratchValue.start;
+  }
+
+  /** Returns the key at which it has stopped, or undefined at the span's end. */
+  #some(txn: ReadTxn, span: Span, budget: Budget): Uint8Array | undefined {
+    const { from, to, lease, hasValues } = span;
+    if (lease !== undefined) {
+      const count = Math.ceil(budget.keys);
+      const keys = attachedKeys(txn, lease, from, count + 1);
+      const next = keys.length > count ? keys.pop() : undefined;
+      for (const key of keys) this.#key(txn, key, false);
+      budget.spend(keys.length);
+      return next;
+    }
+    const isDeep = hasValues || this.#isThorough;
+    for (const [key, record] of this.#index.range(txn, from, to, { isBorrowed: true })) {
+      if (budget.isSpent) return key;
+      budget.spend(1, isDeep ? this.#record(txn, key, record, hasValues) : 0);
+    }
+    return undefined;
+  }
+
+  #add(span: Span): void {
+    (this.#spans ??= []).push(span);
+  }
+}

@@ -1,0 +1,107 @@
+import {
+  type Bucket,
+  type Changes,
+  type CommittingBackend,
+  cursorsOf,
+  type FileAccess,
+  type LoadedRange,
+  type OpenCursor,
+  type PinnedRead,
+  type RangeToLoad,
+  type ReadTxn,
+  type WriteTxn,
+} from '../backend.ts';
+import type { FileBackend, WalkOptions } from '../replaceable-backend.ts';
+import { CheckedCursor } from './checked-cursor.ts';
+import { CheckedTxn } from './checked-txn.ts';
+import { type DamageListener, FailedCheck, noListener } from './damage.ts';
+import { SealingTxn, sealParts } from './sealer.ts';
+
+/** A store as the layer of checksums sees it: lmdb's file, or the simulation's tables. */
+export type Store = CommittingBackend & FileBackend;
+
+/** Returns a store of an earlier release unchanged. It gains its checksums when it is copied. */
+export function withChecksums(store: Store, listener = noListener): Store {
+  return store.hasChecksums === true ? new CheckedBackend(store, listener) : store;
+}
+
+/**
+ * Adds a checksum to each record that is committed, and verifies each one that is read. It lies
+ * below the pending writes and the cache, so a record is verified once on its way from the disk.
+ * A record, its checksum and the sums are always in the same transaction.
+ */
+class CheckedBackend implements Store {
+  readonly hasChecksums = true;
+  readonly latest: ReadTxn;
+  readonly #below: Store;
+  readonly #listener: DamageListener;
+
+  constructor(below: Store, listener: DamageListener) {
+    this.#below = below;
+    this.#listener = {
+      found: (finding) => listener.found(finding),
+      hasOtherCopies: () => listener.hasOtherCopies(),
+      suspect: () => {
+        below.renewReader?.();
+        listener.suspect();
+      },
+    };
+    this.latest = new CheckedTxn(below.latest, this.#listener);
+  }
+
+  read<T>(fn: (txn: ReadTxn) => T): T {
+    return this.#below.read((txn) => fn(new CheckedTxn(txn, this.#listener)));
+  }
+
+  pin(): PinnedRead {
+    const pin = this.#below.pin();
+    const cursors = async (access?: FileAccess): Promise<OpenCursor> => {
+      const open = await cursorsOf(pin, access);
+      return (bucket, options) =>
+        options?.isUnverified ? open(bucket) : new CheckedCursor(open, bucket, this.#listener);
+    };
+    const laterCommit = async () => await pin.laterCommit?.();
+    const close = (): void => pin.close();
+    return Object.assign(new CheckedTxn(pin, this.#listener), { cursors, laterCommit, close });
+  }
+
+  write<T>(fn: (txn: WriteTxn) => T): T {
+    return this.#below.write((below) => {
+      const txn = new SealingTxn(below, this.#listener);
+      const result = fn(txn);
+      txn.end();
+      return result;
+    });
+  }
+
+  commit(parts: Iterable<Changes>, isWhole?: boolean): Promise<void> {
+    return this.#below.commit(sealParts(parts, this.#below.latest), isWhole);
+  }
+
+  /** A copy that meets damage fails. It cannot read a second time, so a walk follows. */
+  async copyTo(dir: string, afterStep?: () => Promise<void>): Promise<void> {
+    await this.#below.copyTo(dir, afterStep).catch((error: unknown) => {
+      if (error instanceof FailedCheck) this.#listener.suspect();
+      throw error;
+    });
+  }
+
+  async walk(options: WalkOptions): Promise<void> {
+    await this.#below.walk?.(options);
+  }
+
+  get awaitsCheckpoint(): boolean {
+    return this.#below.awaitsCheckpoint;
+  }
+
+  load = (bucket: Bucket, keys: readonly Uint8Array[]) => this.#below.load(bucket, keys);
+  loadRange = (bucket: Bucket, range: RangeToLoad): Promise<LoadedRange> =>
+    this.#below.loadRange(bucket, range);
+  room = () => this.#below.room();
+  drain = (only?: 'history') => this.#below.drain(only);
+  checkpoint = () => this.#below.checkpoint();
+  sizeBytes = () => this.#below.sizeBytes();
+  sizeInUseBytes = () => this.#below.sizeInUseBytes();
+  growthSinceCheckpointBytes = () => this.#below.growthSinceCheckpointBytes();
+  close = () => this.#below.close();
+}

@@ -1,0 +1,84 @@
+/** What the store's readers and its walk say about damage, and to whom. */
+import { DamageError } from '../../../../proto/errors.ts';
+import { escapedName } from '../../../telemetry/calls/names.ts';
+import type { Bucket } from '../backend.ts';
+
+export interface DamageListener {
+  /** Two reads have failed the same check. A finding is one sentence, and holds no value. */
+  found(finding: string): void;
+  /** A read has failed in a way that proves nothing, and a walk should look for the cause. */
+  suspect(): void;
+  /** True if the cluster has other voters, which a client can ask instead. */
+  hasOtherCopies(): boolean;
+}
+
+/** For offline commands and threads, which only pass the error on. */
+export const noListener: DamageListener = {
+  found: () => {},
+  suspect: () => {},
+  hasOtherCopies: () => false,
+};
+
+/** Keys that a damaged tree may give wrongly, although each record matches its checksum. */
+export type Hole = {
+  readonly bucket: Bucket;
+  readonly from: Uint8Array;
+  readonly to: Uint8Array | undefined;
+  /** True if the pages are sound and records are missing, so those that are found are right. */
+  readonly isOnlyIncomplete?: boolean;
+};
+
+/** A result of the walk. A damaged record has no hole, because each read of it fails by itself. */
+export type WalkFinding = {
+  readonly finding: string;
+  readonly hole?: Hole | undefined;
+  /** The table, if its count or sum is wrong. Only a second walk can confirm that. */
+  readonly totalOf?: string | undefined;
+};
+
+/** A failed check, which becomes a finding if a second read fails it too. */
+export class FailedCheck extends Error {
+  /** The damaged record's key, if the reader has asked for it and may therefore learn it. */
+  readonly key: Uint8Array | undefined;
+
+  constructor(finding: string, key?: Uint8Array) {
+    super(finding);
+    this.key = key && new Uint8Array(key);
+  }
+}
+
+export function mismatchText(bucket: Bucket, key: Uint8Array): string {
+  return `${recordName(bucket, key)} does not match its checksum`;
+}
+
+export function recordName(bucket: Bucket, key: Uint8Array): string {
+  if (bucket === 'history') return `the record of ${revisionName(key)}`;
+  return `the record of "${escapedName(key)}" in the table ${bucket}`;
+}
+
+/** The error for a client. It names no user, lease or key other than `key`. */
+export function damageError(
+  listener: DamageListener,
+  bucket: Bucket,
+  key: Uint8Array,
+  finding: string,
+  extent: 'one' | 'from' = 'one',
+): DamageError {
+  const name = bucket === 'history' ? revisionName(key) : keyName(key);
+  const isNamed = bucket === 'history' || bucket === 'index';
+  const subject = extent === 'one' ? name : `what follows ${name}`;
+  return new DamageError(
+    isNamed && key.length > 0 ? subject : `the table ${bucket}`,
+    listener.hasOtherCopies(),
+    new Error(finding),
+  );
+}
+
+export function keyName(key: Uint8Array): string {
+  return `the key "${escapedName(key)}"`;
+}
+
+/** A history key begins with its revision. A damaged one may have any length. */
+function revisionName(key: Uint8Array): string {
+  return `revision ${BigInt(`0x0${Buffer.from(key.subarray(0, 8)).toString('hex')}`)}`;
+}

@@ -1,0 +1,105 @@
+import { crcOf } from '../../wal/record-crc.ts';
+import { type Bucket, buckets } from '../backend.ts';
+import { viewOf } from '../value-ref.ts';
+import { bucketNumber } from '../write-behind/pending-writes.ts';
+import type { Hole } from './damage.ts';
+import {
+  decodeSums,
+  isInline,
+  isIntact,
+  isKeyIntact,
+  keyCrcOf,
+  type Sums,
+  sideValue,
+  sumsKey,
+  termOf,
+} from './record-checksum.ts';
+
+export function sumText(bucket: Bucket): string {
+  return isInline(bucket)
+    ? `the table ${bucket} lacks records, or has earlier versions of them`
+    : `the table ${bucket} does not match its checksums`;
+}
+
+/** All of a table, if its sum is wrong. The other tables show their damage to each reader. */
+export function holeOfTable(bucket: Bucket): Hole | undefined {
+  if (!isInline(bucket)) return undefined;
+  return { bucket, from: new Uint8Array(0), to: undefined, isOnlyIncomplete: bucket === 'history' };
+}
+
+/**
+ * Verifies the records of one commit in any order, in constant memory. The walk, `db check` and the
+ * copy of a defragmentation give it every record, those of `checksums` too.
+ */
+export class Tally {
+  /** By bucket. In a small table, a record and its checksum cancel each other. */
+  readonly #sums = new Int32Array(256);
+  #stored: Sums | undefined = decodeSums(undefined);
+  /** The tables whose sums cannot be right, because of damage that is already known. */
+  readonly #spoiled = new Set<Bucket>();
+
+  /** Returns false if the record does not match the checksum that it holds. */
+  add(
+    bucket: Bucket,
+    key: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    value: Uint8Array,
+    start: number,
+    end: number,
+  ): boolean {
+    if (bucket === 'checksums') return this.#addSide(key, keyStart, keyEnd, value, start, end);
+    const keyCrc = keyCrcOf(key, keyStart, keyEnd);
+    const number = bucketNumber(bucket);
+    if (!isInline(bucket)) {
+      const side = sideValue(keyCrc, value, start, end);
+      (this.#sums[number] as number) += sideTerm(keyCrc, side, 0, side.length);
+      return true;
+    }
+    (this.#sums[number] as number) += termOf(bucket, keyCrc, value, end);
+    if (isIntact(bucket, keyCrc, value, start, end)) return true;
+    if (!isKeyIntact(bucket, keyCrc, value, start, end)) this.spoil(bucket);
+    return false;
+  }
+
+  /** Call it if some records of the table cannot be read. */
+  spoil(bucket: Bucket): void {
+    this.#spoiled.add(bucket);
+  }
+
+  /** Those of `among` whose sums are wrong. Call it when all of their records have been added. */
+  mismatches(among: readonly Bucket[] = buckets): Bucket[] {
+    if (this.#spoiled.has('checksums')) return [];
+    const strays = this.#sums.subarray(buckets.length).some((sum) => sum !== 0);
+    return among.filter((bucket) => {
+      if (this.#spoiled.has(bucket)) return false;
+      const sum = this.#sums[bucketNumber(bucket)];
+      if (isInline(bucket)) return this.#stored !== undefined && sum !== this.#stored[bucket];
+      return sum !== 0 || (bucket === 'checksums' && strays);
+    });
+  }
+
+  #addSide(
+    key: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    value: Uint8Array,
+    start: number,
+    end: number,
+  ): boolean {
+    const number = key[keyStart] as number;
+    if (number === sumsKey[0] && keyEnd - keyStart === 1) {
+      this.#stored = decodeSums(viewOf(value, start, end));
+      return this.#stored !== undefined;
+    }
+    const keyCrc = keyCrcOf(key, keyStart + 1, keyEnd);
+    // A damaged number must not make the history or the index look incomplete.
+    const at = isInline(buckets[number] ?? '') ? buckets.length : number;
+    (this.#sums[at] as number) -= sideTerm(keyCrc, value, start, end);
+    return true;
+  }
+}
+
+function sideTerm(keyCrc: number, side: Uint8Array, start: number, end: number): number {
+  return crcOf(side, start, end, keyCrc);
+}

@@ -1,0 +1,19 @@
+import { statfsSync } from 'node:fs';
+import { blockBytes } from '../../file-system/volume-space.ts';
+import { dataName } from './prepare-file.ts';
+
+/** MDB_PAGE_NOTFOUND, MDB_CORRUPTED and MDB_INVALID. */
+const damageCodes: readonly unknown[] = [-30_797, -30_796, -30_793];
+
+/** Whether lmdb itself has met a page that cannot be right. */
+export function isLmdbDamage(error: unknown): boolean {
+  return damageCodes.includes((error as { code?: unknown } | undefined)?.code);
+}
+
+/** Adds context to lmdb's numeric errors, which say only "I/O error" for a full or broken disk. */
+export function maybeWriteFailure(dir: string, cause: unknown): Error | undefined {
+  if (typeof (cause as { code?: unknown }).code !== 'number') return undefined;
+  const stats = statfsSync(dir);
+  const room = `the disk has ${stats.bavail * blockBytes(stats)} bytes free`;
+  return new Error(`cannot write to ${dir}/${dataName}, ${room}`, { cause });
+}
