@@ -187,7 +187,7 @@ export class CatchUp {
     watcher.gathered = undefined;
     if (watcher.state === 'gone') return;
     this.remove(watcher);
-    const unsentFrom = run && watcher.stream.sendEvents(watcher, run, this.#host.revision());
+    const unsentFrom = run && watcher.stream.sendEvents(watcher, run, end - 1);
     if (watcher.stream.isClosed) return;
     watcher.nextRevision = unsentFrom ?? end;
     if (unsentFrom !== undefined) this.#host.stopped(watcher);

@@ -27,8 +27,6 @@ type LargeHost = {
   readonly clock: Clock;
   readonly fragmentBytesMax: number;
   readonly store: () => WatchStore;
-  /** The last published revision. */
-  readonly revision: () => number;
   /** Takes a watcher back, which goes on from its `nextRevision`. */
   readonly admit: (watcher: Watcher) => void;
 };
@@ -269,7 +267,7 @@ export class LargeRevisions {
         if (budget.spend(1)) yield;
         if (!round.watchers.has(watcher)) continue;
         audience.build?.release();
-        if (!watcher.stream.offer(watcher, audience, this.#host.revision())) {
+        if (!watcher.stream.offer(watcher, audience, round.main)) {
           isDone = false;
         } else if (round.watchers.has(watcher)) {
           budget.spend(0, audience.filled);

@@ -261,23 +261,25 @@ export class WatchStream {
 
   /**
    * Sends a watcher's events in whole revisions. Returns the first revision that did not fit, or
-   * undefined if all were sent. `headerRevision` defaults to each response's last revision. If the
-   * stream is not full afterwards, the returned revision is a large one.
+   * undefined if all were sent. If the stream is not full afterwards, the returned revision is a
+   * large one. The run has all events up to `endRevision`, which defaults to its last one.
    */
-  sendEvents(
-    watcher: Watcher,
-    run: EventRun,
-    headerRevision: number | undefined,
-  ): number | undefined {
+  sendEvents(watcher: Watcher, run: EventRun, endRevision: number | undefined): number | undefined {
     const parts = run.parts(watcher.options.prevKv, this.#limits.responseBytesSoftMax);
     for (let at = 0; ; at += 1) {
       const first = parts.revisionAt(at);
       const part = first === undefined || this.#isFull ? undefined : this.#partOf(parts, at);
-      if (!part || !this.offer(watcher, part, headerRevision ?? part.lastRevision)) return first;
+      if (!part) return first;
+      const end = parts.revisionAt(at + 1) === undefined ? endRevision : undefined;
+      if (!this.offer(watcher, part, end ?? part.lastRevision)) return first;
     }
   }
 
-  /** Sends one response, or its fragments. Returns false if the stream is full or closed. */
+  /**
+   * Sends one response, or its fragments. Returns false if the stream is full or closed. Some
+   * clients resume after the header's `revision`, so no event up to it may be left to send. All
+   * fragments carry it, because Go's client gives the joined response the header of the first.
+   */
   offer(watcher: Watcher, events: Events, revision: number): boolean {
     if (!this.#takesMore()) return false;
     const { memory } = this.#hub;

@@ -396,7 +396,7 @@ function expectedEvents(store: ModelStore, expectation: Expectation): string[] {
 
 function seenEvents(expectation: Expectation): string[] {
   const seen: string[] = [];
-  let lastRevision = 0;
+  let [lastRevision, lastHeader] = [0, 0];
   for (const { revision, response } of expectation.sink.received) {
     if (response.watchId === -1n && !response.created) {
       const missed = seen.length;
@@ -408,6 +408,8 @@ function seenEvents(expectation: Expectation): string[] {
     assert.ok((mains[0] ?? 0) > lastRevision, 'a revision is never split over two responses');
     lastRevision = mains.at(-1) ?? 0;
     assert.ok(revision >= lastRevision, 'the header is not behind the events');
+    assert.ok((mains[0] ?? 0) > lastHeader, 'a client may resume after any header');
+    lastHeader = revision;
     for (const event of response.events) {
       seen.push(
         `${event.type} ${utf8Text(event.kv?.key ?? utf8Bytes(''))} ${event.kv?.modRevision}`,

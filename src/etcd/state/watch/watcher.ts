@@ -46,7 +46,7 @@ interface WatcherStream {
   readonly isClosed: boolean;
   readonly unreadMs: number;
   awaitMemory(bytes: number): void;
-  sendEvents(watcher: Watcher, run: EventRun, revision: number | undefined): number | undefined;
+  sendEvents(watcher: Watcher, run: EventRun, endRevision: number | undefined): number | undefined;
   offer(watcher: Watcher, events: Events, revision: number): boolean;
   fail(error: Error): void;
   cancelCompacted(watcher: Watcher, compactRevision: number): void;
