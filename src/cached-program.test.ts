@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { crc32 } from 'node:zlib';
 import { loadProgram, savingRuns } from './cached-program.ts';
 
 /** V8 reuses what this process has compiled, so each program has a source of its own. */
@@ -33,10 +34,27 @@ test('the first runs of a program write its cache, and later ones leave it', (t)
 
 test('a cache that V8 refuses is written anew', (t) => {
   const { cachePath, run } = newProgram(t);
-  writeFileSync(cachePath, Buffer.alloc(100, savingRuns));
+  const file = Buffer.alloc(100, savingRuns);
+  file.writeUInt32LE(crc32(file.subarray(8)));
+  writeFileSync(cachePath, file);
   run(cachePath);
   assert.equal(readFileSync(cachePath).at(-1), 1);
 });
+
+for (const [what, damage] of [
+  ['a changed bit', (file) => file.with(file.length - 9, (file.at(-9) ?? 0) ^ 1)],
+  ['a zeroed block', (file) => file.fill(0, file.length >> 1, file.length - 1)],
+  ['a lost end', (file) => file.subarray(0, file.length >> 1)],
+  ['no bytes', (file) => file.subarray(0, 0)],
+] as const satisfies readonly [string, (file: Uint8Array) => Uint8Array][]) {
+  test(`a cache with ${what} is written anew`, (t) => {
+    const { cachePath, run } = newProgram(t);
+    for (let runs = 0; runs < savingRuns; runs++) run(cachePath);
+    writeFileSync(cachePath, damage(readFileSync(cachePath)));
+    run(cachePath);
+    assert.equal(readFileSync(cachePath).at(-1), 1);
+  });
+}
 
 test('a program runs without a cache, and where none can be written', (t) => {
   const { folder, run } = newProgram(t);

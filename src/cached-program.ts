@@ -8,9 +8,12 @@ const fs = process.getBuiltinModule('node:fs');
 const { createRequire } = process.getBuiltinModule('node:module');
 const { fileURLToPath } = process.getBuiltinModule('node:url');
 const { Script } = process.getBuiltinModule('node:vm');
+const { crc32 } = process.getBuiltinModule('node:zlib');
 
 /** Each of these runs adds its functions, because the first may only have printed the help. */
 export const savingRuns = 3;
+/** With padding, because V8 copies a cache that is not aligned. */
+const checksumBytes = 8;
 
 export type CachedProgram = {
   readonly exports: unknown;
@@ -33,27 +36,37 @@ export function loadProgram(url: string, cachePath: string | undefined): CachedP
   run(module, createRequire(url), url);
   const saveCache = (): void => {
     if (cachePath === undefined || runs >= savingRuns) return;
-    replace(cachePath, () => Buffer.concat([script.createCachedData(), Buffer.of(runs + 1)]));
+    replace(cachePath, () => withChecksum(script.createCachedData(), runs + 1));
   };
   return { exports: module.exports, saveCache };
 }
 
+/** V8 does not verify a cache, and crashes on a damaged one. So a CRC-32 comes before it. */
+function withChecksum(code: Buffer, runs: number): Buffer {
+  const file = Buffer.concat([Buffer.alloc(checksumBytes), code, Buffer.of(runs)]);
+  file.writeUInt32LE(crc32(file.subarray(checksumBytes)));
+  return file;
+}
+
+/** Undefined if the file is missing or damaged. */
 function maybeRead(path: string): Buffer | undefined {
   try {
-    return fs.readFileSync(path);
+    const file = fs.readFileSync(path);
+    const cache = file.subarray(checksumBytes);
+    return cache.length > 0 && file.readUInt32LE() === crc32(cache) ? cache : undefined;
   } catch {
     return undefined;
   }
 }
 
-/** V8 trusts a cache's bytes, so the file gets its name only once it is whole and durable. */
+/** A file that a crash leaves incomplete fails its checksum, so it needs no sync. */
 function replace(path: string, contents: () => Buffer): void {
   const temporary = `${path}.${process.pid}`;
   try {
     // This fails first in a folder that is read-only. Containers that share one may share a pid.
     fs.writeFileSync(temporary, '', { flag: 'wx' });
     try {
-      fs.writeFileSync(temporary, contents(), { flush: true });
+      fs.writeFileSync(temporary, contents());
       fs.renameSync(temporary, path);
     } finally {
       fs.rmSync(temporary, { force: true });
