@@ -9,6 +9,8 @@ updates:
     # A hijacked release is usually withdrawn within days. Security updates do not wait.
     cooldown: { default-days: 7 }
     commit-message: { prefix: deps }
+    # The tests run earlier releases on their own lmdb.
+    ignore: [{ dependency-name: "lmdb-*" }]
     groups:
       aws: { patterns: ["@aws-sdk/*", "@smithy/*"] }
       azure: { patterns: ["@azure/*"] }

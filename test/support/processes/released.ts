@@ -1,6 +1,14 @@
-/** The releases. Tests run only the last from its sources, and open the fixtures of all. */
+/** The releases. Tests run the supported ones from their sources, and open the fixtures of all. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { repositoryRoot } from './peers.ts';
 
@@ -17,7 +25,10 @@ export const releases: readonly { version: string; commit: string; format: numbe
   { version: '0.9.0', commit: '6416f8b7', format: 4 },
 ];
 
-const folder = join(repositoryRoot, '.cache/released');
+export const lastRelease = releases.at(-1)?.version ?? '';
+
+/** An extracted release links its lmdb, which depends on the version of ours. */
+const folder = join(repositoryRoot, `.cache/released/lmdb-${lmdbOf(repositoryRoot)}`);
 
 /** For node:test's `skip`: false when the history has every release, else the reason. */
 export function missingRelease(): string | false {
@@ -50,12 +61,24 @@ function unpack(commit: string, root: string): void {
   const archive = git('archive', commit, 'bin', 'src', 'crds', 'package.json');
   execFileSync('tar', ['-x', '-C', filling], { input: archive });
   symlinkSync(join(repositoryRoot, 'node_modules'), join(filling, 'node_modules'));
+  // A release opens a store only with its own lmdb, which package.json keeps under another name.
+  const version = lmdbOf(filling);
+  if (version !== lmdbOf(repositoryRoot)) {
+    const nearer = join(filling, 'src/node_modules');
+    mkdirSync(nearer);
+    symlinkSync(join(repositoryRoot, `node_modules/lmdb-${version}`), join(nearer, 'lmdb'));
+  }
   try {
     renameSync(filling, root);
   } catch (error) {
     rmSync(filling, { recursive: true });
     if (!existsSync(root)) throw error;
   }
+}
+
+function lmdbOf(tree: string): string {
+  const text = readFileSync(join(tree, 'package.json'), 'utf8');
+  return (JSON.parse(text) as { dependencies: { lmdb: string } }).dependencies.lmdb;
 }
 
 function git(...args: readonly string[]): Buffer {

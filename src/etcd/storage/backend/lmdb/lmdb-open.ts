@@ -1,7 +1,7 @@
 /**
- * The binding frees memory twice when lmdb cannot open a file, and follows a null pointer when
- * it cannot enlarge its map. Either ends the process with a signal. So whatever lmdb will need is
- * tried here first, where a failure is an error with a message.
+ * The binding follows a null pointer when it cannot enlarge its map, which ends the process with a
+ * signal, and its errors do not say why an open has failed. So whatever lmdb will need is tried
+ * here first, where a failure is an error with a message.
  */
 import {
   closeSync,
@@ -24,7 +24,7 @@ import { newestMeta } from './lmdb-page.ts';
 import { fileMode, metaBytes, pageBytes } from './prepare-file.ts';
 
 /** docs/internals/lmdb.md lists what to check before changing it. */
-export const bindingVersion = '3.5.6';
+export const bindingVersion = '3.5.12';
 
 /** Headroom that covers one transaction's growth, and the process's other address space needs. */
 export const mapMarginBytes = 256 * 1024 * 1024;
