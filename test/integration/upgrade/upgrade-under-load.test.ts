@@ -1,4 +1,4 @@
-/** A running cluster of 0.8.0 gets this version's operator and members, and then an update. */
+/** A running cluster of a release gets this version's operator and members, and then an update. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import type { LocalState } from '../../../src/operator/local/state-file.ts';
 import { Ledger } from '../../faults/crash/ledger.ts';
 import { Load } from '../../faults/crash/load.ts';
 import { SecuredClient } from '../../support/network/secured-client.ts';
-import { missingRelease } from '../../support/processes/released.ts';
+import { lastRelease, missingRelease } from '../../support/processes/released.ts';
 import { UpCluster } from '../../support/processes/up-cluster.ts';
 import { testSeed } from '../../support/seed.ts';
 import { until } from '../../support/until.ts';
@@ -18,17 +18,17 @@ const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : mi
 const auth = 'auth: { enabled: true }';
 const tls = 'tls: { client: { clientCertAuth: true } }';
 
-for (const [kind, spec] of [
-  ['no protection', []],
-  ['auth', [auth]],
-  ['client TLS', [tls]],
-  ['auth and client TLS', [auth, tls]],
+for (const [release, kind, spec] of [
+  [lastRelease, 'no protection', []],
+  [lastRelease, 'auth and client TLS', [auth, tls]],
+  ['0.8.0', 'auth', [auth]],
+  ['0.8.0', 'client TLS', [tls]],
 ] as const) {
-  const name = `a cluster of 0.8.0 with ${kind} is upgraded, and loses no write and no client`;
+  const name = `a cluster of ${release} with ${kind} is upgraded, and loses no write and no client`;
   test(name, { skip, timeout: 600_000 }, async (t) => {
-    const up = await UpCluster.start({ size: 3, spec, release: '0.8.0' });
+    const up = await UpCluster.start({ size: 3, spec, release });
     try {
-      await upgrade(t, up, spec);
+      await upgrade(t, up, spec, release);
     } catch (error) {
       throw new Error(`etcd-ts up said:\n${up.outputTail(60)}`, { cause: error });
     } finally {
@@ -37,7 +37,12 @@ for (const [kind, spec] of [
   });
 }
 
-async function upgrade(t: TestContext, up: UpCluster, spec: readonly string[]): Promise<void> {
+async function upgrade(
+  t: TestContext,
+  up: UpCluster,
+  spec: readonly string[],
+  release: string,
+): Promise<void> {
   const seed = testSeed();
   t.diagnostic(`SEED=${seed}`);
   const stateOf = () =>
@@ -48,8 +53,8 @@ async function upgrade(t: TestContext, up: UpCluster, spec: readonly string[]): 
       const isReady = conditionIn(state.status, 'Ready')?.status === 'True';
       return up.status().phase === 'Healthy' && isReady && isSo(state) && state;
     });
-  const before = await ready('the cluster of 0.8.0 is ready');
-  // These clients are made once, with the endpoints and certificates of 0.8.0.
+  const before = await ready("the release's cluster is ready");
+  // These clients are made once, with the endpoints and certificates of the release.
   const { endpoints, client: files } = up.status();
   const clients = endpoints.map((url) => new SecuredClient(url, 4_000, () => files));
   const ledger = new Ledger('w/');
@@ -76,16 +81,21 @@ async function upgrade(t: TestContext, up: UpCluster, spec: readonly string[]): 
   const warns = ({ status }: LocalState) =>
     status?.warningDetails?.some(({ reason }) => reason === 'PeerPortOpen') === true;
   const isProtected = spec.length > 0;
+  // 0.8.0 left the peer ports of a protected cluster open.
+  const wasOpen = !isProtected || release === '0.8.0';
   await everyClientWrites();
 
   await up.stop();
   await up.run([]);
   await up.settled(3);
   await everyClientWrites();
-  const upgraded = await ready('this version is ready', (state) => warns(state) === isProtected);
+  const upgraded = await ready(
+    'this version is ready',
+    (state) => warns(state) === (isProtected && wasOpen),
+  );
   assert.deepEqual(upgraded.workloads, before.workloads, 'the upgrade has changed a member');
-  assert.notEqual(conditionIn(upgraded.status, 'TLSReady')?.reason, 'Secured');
-  assert.equal(await openPorts(), 3);
+  assert.equal(conditionIn(upgraded.status, 'TLSReady')?.reason === 'Secured', !wasOpen);
+  assert.equal(await openPorts(), wasOpen ? 3 : 0);
 
   const option = '--snapshot-count=5000';
   const strategy = 'updateStrategy: { canaryDuration: 1s }';

@@ -11,25 +11,31 @@ import { EtcdClient } from '../../support/etcd-client.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { MemberProcess } from '../../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
-import { missingRelease } from '../../support/processes/released.ts';
+import { lastRelease, missingRelease } from '../../support/processes/released.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
 import { testSeed } from '../../support/seed.ts';
 import { until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingRelease();
+const released = `etcd-ts-${lastRelease}` as const;
 
-test('three members of 0.8.0 are rolled to this version under load', { skip }, rollsUnderLoad);
-
-test('0.8.0 restarts on the data of this version, as a rollback needs', { skip }, (t) =>
-  withCluster(t, { size: 1, kind: 'etcd-ts' }, async (cluster) => {
-    await cluster.client(cluster.member(0)).put('a', 'kept');
-    await cluster.member(0).kill('SIGKILL');
-    const old = new MemberProcess({ ...cluster.member(0).config, kind: 'etcd-ts-0.8.0' });
-    cluster.members[0] = old;
-    await cluster.restart(old);
-    assert.equal(await until('a read', () => cluster.client(old).get('a')), 'kept');
-  }),
+test(
+  `three members of ${lastRelease} are rolled to this version under load`,
+  { skip },
+  rollsUnderLoad,
 );
+
+for (const version of ['0.8.0', lastRelease])
+  test(`${version} restarts on the data of this version, as a rollback needs`, { skip }, (t) =>
+    withCluster(t, { size: 1, kind: 'etcd-ts' }, async (cluster) => {
+      await cluster.client(cluster.member(0)).put('a', 'kept');
+      await cluster.member(0).kill('SIGKILL');
+      const old = new MemberProcess({ ...cluster.member(0).config, kind: `etcd-ts-${version}` });
+      cluster.members[0] = old;
+      await cluster.restart(old);
+      assert.equal(await until('a read', () => cluster.client(old).get('a')), 'kept');
+    }),
+  );
 
 test('the server and `db` refuse data of a newer format, and change no file', { skip }, (t) =>
   withCluster(t, { size: 1, kind: 'etcd-ts' }, async (cluster) => {
@@ -81,7 +87,7 @@ async function rollsUnderLoad(t: TestContext): Promise<void> {
   const random = seededRandom(seed);
   // Truncate the log often, so that a restarted member may need a snapshot.
   const flags = ['--snapshot-count=200', '--snapshot-catchup-entries=50'];
-  await withCluster(t, { size: 3, kind: 'etcd-ts-0.8.0', flags }, async (cluster) => {
+  await withCluster(t, { size: 3, kind: released, flags }, async (cluster) => {
     const ledger = new Ledger('w/');
     const clients = cluster.members.map(({ endpoint }) => new EtcdClient(endpoint, 4_000));
     const load = new Load(ledger, () => clients, random);
