@@ -1,10 +1,12 @@
 /** A state on disk with something in every table, for tests that damage it. */
+
 import { join } from 'node:path';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { LmdbFile } from '../../../src/etcd/db/damage/lmdb-file.ts';
 import { usedPages } from '../../../src/etcd/db/damage/lmdb-structure.ts';
+import { openStore } from '../../../src/etcd/storage/backend/checksums/open-store.ts';
 import { LmdbBackend } from '../../../src/etcd/storage/backend/lmdb/lmdb-backend.ts';
 import {
   flagsOf,
@@ -18,13 +20,14 @@ import { confChangeEntry, StateMachine } from '../member/state-machine.ts';
 
 const leases = 5;
 
+/** Writes as an earlier release does, so the store loses its checksums. */
 export function openState(dir: string): Promise<LmdbBackend> {
   return LmdbBackend.open({ dir, disk: nodeDisk, log: silentLog });
 }
 
 /** The state includes long keys, large values, deletions, compactions and keys with leases. */
 export async function makeSampleState(dir: string, seed: number, requests = 600): Promise<void> {
-  const backend = await openState(dir);
+  const backend = await openStore({ dir, disk: nodeDisk, log: silentLog });
   const machine = new StateMachine(backend);
   const random = seededRandom(seed);
   const context = utf8Bytes('{"id":7,"peerURLs":["http://a:2380"],"name":"a"}');

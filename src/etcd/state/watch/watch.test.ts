@@ -13,7 +13,7 @@ import {
 import { concatBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { type Random, seededRandom } from '../../../base/random.ts';
-import { MemoryLimitError } from '../../../proto/errors.ts';
+import { DamageError, MemoryLimitError } from '../../../proto/errors.ts';
 import { decodeWatchResponse, type WatchResponse } from '../../../proto/generated/etcdserverpb.ts';
 import { encodeKeyValue } from '../../../proto/generated/mvccpb.ts';
 import type { Job } from '../../scheduling/job.ts';
@@ -570,6 +570,24 @@ for (const [what, rangeEnd] of [
     assert.deepEqual(world.hub.counts, { streams: 2, synced: 41, catchingUp: 0 });
   });
 }
+
+test('a damaged previous value ends the streams that ask for it, and none skips an event', () => {
+  const world = new World();
+  const sinks = [true, true, false].map((prevKv) => {
+    const sink = new TestSink();
+    world.hub.openStream(sink).create(createRequest('k', { prevKv }));
+    return sink;
+  });
+  world.store.previousKeyValue = ({ main }) => {
+    if (main === 3) throw new DamageError('revision 2', false, undefined);
+  };
+  world.hub.publish(
+    [1, 2, 3].flatMap((at) => world.store.apply([['k', `v${at}`]])),
+    4,
+  );
+  const seen = sinks.map(({ received, failure }) => [received.length - 1, failure !== undefined]);
+  assert.equal(seen.join(' '), '0,true 0,true 1,false');
+});
 
 test('a stalled stream buffers at most one response beyond its capacity', async () => {
   const world = new World();

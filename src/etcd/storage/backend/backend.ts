@@ -1,4 +1,4 @@
-import { emptyBytes } from '../../../base/bytes.ts';
+import { afterKey, emptyBytes } from '../../../base/bytes.ts';
 import { type Cursor, IterableCursor } from '../../../base/cursor.ts';
 import type { Mapping } from './lmdb/file-mapping.ts';
 import type { Meta } from './lmdb/lmdb-page.ts';
@@ -110,7 +110,7 @@ export function countPartially(
   return some ?? { count: txn.count(bucket, from, to), next: undefined };
 }
 
-/** `after` includes the key itself. */
+/** Either side may give the entry of the key itself. */
 export type Side = 'before' | 'after';
 
 /** The entry at which a search for `key` ends. It is valid until the next call. */
@@ -121,7 +121,7 @@ export function neighbourOf(
   side: Side,
 ): Entry | undefined {
   if (txn.neighbour !== undefined) return txn.neighbour(bucket, key, side);
-  const [from, to] = side === 'before' ? [emptyBytes, key] : [key, undefined];
+  const [from, to] = side === 'before' ? [emptyBytes, afterKey(key)] : [key, undefined];
   const [entry] = txn.range(bucket, from, to, { reverse: side === 'before', limit: 1 });
   return entry;
 }

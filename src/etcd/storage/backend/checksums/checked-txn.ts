@@ -1,7 +1,6 @@
 import { compareBytes, emptyBytes, equalBytes, isBefore } from '../../../../base/bytes.ts';
 import {
   type Bucket,
-  countPartially,
   type Entry,
   neighbourOf,
   type PartialCount,
@@ -30,6 +29,7 @@ import {
 } from './record-checksum.ts';
 
 const scratchPlace = new ValueRef();
+const scratchFound = new ValueRef();
 
 /**
  * Verifies every record that it reads from a store, and throws DamageError if one is damaged.
@@ -86,11 +86,10 @@ export class CheckedTxn implements ReadTxn {
     about: number,
     first?: FailedCheck,
   ): PartialCount {
+    if (!isBefore(from, to)) return { count: 0, next: undefined };
     try {
-      const some = countPartially(this.#below, bucket, from, to, about);
-      if (!isInline(bucket)) this.#checkSideCount(bucket, from, some.next ?? to, some.count);
-      else this.#checkCountEnds(bucket, from, to, some);
-      return some;
+      if (isInline(bucket)) return this.#countInline(bucket, from, to, about);
+      return { count: this.#countWithSide(bucket, from, to), next: undefined };
     } catch (error) {
       const failed = this.#failed(error, first, bucket, from, 'from');
       return this.countSome(bucket, from, to, about, failed);
@@ -138,11 +137,13 @@ export class CheckedTxn implements ReadTxn {
         const value = entry[1];
         const isInside = reverse ? compareBytes(key, from) >= 0 : isBefore(key, to);
         if (!(isInside ? verify : isKeyIntact)(bucket, keyCrcOf(key), value, 0, value.length)) {
-          const isAsked = compareBytes(key, from) >= 0 && isBefore(key, to);
-          throw new FailedCheck(mismatchText(bucket, key), isAsked ? key : undefined);
+          throw new FailedCheck(
+            mismatchText(bucket, key),
+            isWithin(key, from, to) ? key : undefined,
+          );
         }
         if (!isInside) return;
-        if (count === 0 && !reverse && compareBytes(key, from) < 0) throw misplaced(bucket, key);
+        if (count === 0 && !isWithin(key, from, to)) throw misplaced(bucket, key);
         yield entry;
         if (++count >= limit) return;
       }
@@ -191,37 +192,45 @@ export class CheckedTxn implements ReadTxn {
     const entry = key.length === 0 ? undefined : neighbourOf(this.#below, bucket, key, side);
     if (entry === undefined) return;
     checkKey(bucket, entry);
-    // A damaged inner page sends the search to another leaf, whose records are intact.
-    const isBelow = compareBytes(entry[0], key) < 0;
-    if (isBelow !== (side === 'before')) throw misplaced(bucket, entry[0]);
+    // A damaged inner page sends the search to another leaf, whose records are intact. A step back
+    // from there can even reach the key itself, which the search has missed.
+    const order = compareBytes(entry[0], key);
+    if (side === 'after' ? order < 0 : order > 0) throw misplaced(bucket, entry[0]);
+    if (side === 'before' && order === 0 && !this.#below.find(bucket, key, scratchFound)) {
+      throw misplaced(bucket, key);
+    }
   }
 
-  #checkCountEnds(
+  #countInline(
     bucket: InlineBucket,
     from: Uint8Array,
     to: Uint8Array | undefined,
-    { count, next }: PartialCount,
-  ): void {
-    if (!isBefore(from, to)) return;
+    about: number,
+  ): PartialCount {
     this.#checkNeighbour(bucket, from, 'before');
-    if (next === undefined && to === undefined) return;
-    // A search for `next` ends at its record. Only a second pass shows where a count has stopped.
-    const [start, offset] = next === undefined ? [from, count] : [next, 0];
-    const [stop] = this.#below.range(bucket, start, undefined, { offset, limit: 1 });
-    if (stop !== undefined) checkKey(bucket, stop);
-    if (next !== undefined && !(stop && equalBytes(stop[0], next))) throw misplaced(bucket, next);
-    // The count has ended at the last record before `to`, and not at a damaged one that follows.
-    if (next === undefined && to !== undefined) this.#checkNeighbour(bucket, to, 'before');
+    this.#checkNeighbour(bucket, from, 'after');
+    const next = Number.isFinite(about) ? this.#keyAt(bucket, from, about) : undefined;
+    if (next !== undefined && isBefore(next, to)) return { count: about, next };
+    const count = this.#below.count(bucket, from, to);
+    if (to !== undefined) {
+      // A damaged key can end the count too early, or let it pass the end of the range.
+      this.#keyAt(bucket, from, count);
+      this.#checkNeighbour(bucket, to, 'before');
+    }
+    return { count, next: undefined };
   }
 
-  #checkSideCount(
-    bucket: Bucket,
-    from: Uint8Array,
-    to: Uint8Array | undefined,
-    count: number,
-  ): void {
+  /** The verified key that comes `offset` records after `from`. */
+  #keyAt(bucket: InlineBucket, from: Uint8Array, offset: number): Uint8Array | undefined {
+    const [entry] = this.#below.range(bucket, from, undefined, { offset, limit: 1 });
+    if (entry !== undefined) checkKey(bucket, entry);
+    return entry?.[0];
+  }
+
+  #countWithSide(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): number {
+    const count = this.#below.count(bucket, from, to);
     const end = to === undefined ? sideEnd(bucket) : sideKey(bucket, to);
-    if (this.#below.count('checksums', sideKey(bucket, from), end) === count) return;
+    if (this.#below.count('checksums', sideKey(bucket, from), end) === count) return count;
     throw new FailedCheck(`the table ${bucket} has other keys than its checksums`);
   }
 
@@ -244,6 +253,10 @@ export class CheckedTxn implements ReadTxn {
     if (failed?.key === undefined) throw damageError(this.#listener, bucket, key, message, extent);
     throw damageError(this.#listener, bucket, failed.key, message);
   }
+}
+
+function isWithin(key: Uint8Array, from: Uint8Array, to: Uint8Array | undefined): boolean {
+  return compareBytes(key, from) >= 0 && isBefore(key, to);
 }
 
 function checkKey(bucket: InlineBucket, [key, value]: Entry): void {

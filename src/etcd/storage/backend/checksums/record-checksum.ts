@@ -185,7 +185,7 @@ export function decodeSums(bytes: Uint8Array | undefined): Sums | undefined {
 }
 
 /** Checksums are signed here, like the results of `crcOf`. */
-function readChecksum(bytes: Uint8Array, at: number): number {
+export function readChecksum(bytes: Uint8Array, at: number): number {
   const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
   return low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24);
 }

@@ -4,13 +4,14 @@ import { viewOf } from '../value-ref.ts';
 import { bucketNumber } from '../write-behind/pending-writes.ts';
 import type { Hole } from './damage.ts';
 import {
+  checksumBytes,
   decodeSums,
   isInline,
   isIntact,
   isKeyIntact,
   keyCrcOf,
+  readChecksum,
   type Sums,
-  sideValue,
   sumsKey,
   termOf,
 } from './record-checksum.ts';
@@ -52,8 +53,7 @@ export class Tally {
     const keyCrc = keyCrcOf(key, keyStart, keyEnd);
     const number = bucketNumber(bucket);
     if (!isInline(bucket)) {
-      const side = sideValue(keyCrc, value, start, end);
-      (this.#sums[number] as number) += sideTerm(keyCrc, side, 0, side.length);
+      (this.#sums[number] as number) += sideTerm(keyCrc, crcOf(value, start, end, keyCrc));
       return true;
     }
     (this.#sums[number] as number) += termOf(bucket, keyCrc, value, end);
@@ -95,11 +95,12 @@ export class Tally {
     const keyCrc = keyCrcOf(key, keyStart + 1, keyEnd);
     // A damaged number must not make the history or the index look incomplete.
     const at = isInline(buckets[number] ?? '') ? buckets.length : number;
-    (this.#sums[at] as number) -= sideTerm(keyCrc, value, start, end);
-    return true;
+    (this.#sums[at] as number) -= sideTerm(keyCrc, readChecksum(value, start));
+    return end - start === checksumBytes;
   }
 }
 
-function sideTerm(keyCrc: number, side: Uint8Array, start: number, end: number): number {
-  return crcOf(side, start, end, keyCrc);
+/** The checksum of an empty value is `keyCrc`, so a CRC of both would be the same for every key. */
+function sideTerm(keyCrc: number, checksum: number): number {
+  return Math.imul(keyCrc ^ (keyCrc >>> 15), 0x2c1b_3c6d) + checksum;
 }

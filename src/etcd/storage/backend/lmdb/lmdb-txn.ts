@@ -52,7 +52,7 @@ class Search {
   readonly #range: ReturnType<Db['getRange']>;
 
   constructor(table: Db, side: Side) {
-    const backwards = { reverse: true, exclusiveStart: true, end: undefined };
+    const backwards = { reverse: true, end: undefined };
     this.#options = {
       ...(side === 'before' && backwards),
       start: firstKey,
