@@ -300,7 +300,13 @@ export class LiveState {
     if (state.store.mayHoldOrphans) await this.#sweep(state);
     while (state.backend.longWrite !== undefined) await state.backend.longWrite;
     if (state.store.mayHoldOrphans || state !== this.#current) throw new EtcdError('Stopped');
-    return await this.#readers.openDatabase(this.#current, reader, client, signal);
+    try {
+      return await this.#readers.openDatabase(this.#current, reader, client, signal);
+    } catch (error) {
+      // The plan verifies no record, so damage can make it fail in any way.
+      if (!(error instanceof EtcdError)) this.#settings.checker.suspect();
+      throw error;
+    }
   }
 
   /** Damage pauses the sweep, so a finding ends the wait for it. */

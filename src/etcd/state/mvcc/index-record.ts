@@ -1,5 +1,5 @@
 import { VarintReader, writeVarint } from '../../../proto/fields.ts';
-import { indexRoom } from '../../storage/backend/checksums/record-checksum.ts';
+import { indexRoom, readChecksum } from '../../storage/backend/checksums/record-checksum.ts';
 import { readLeaseId, writeLeaseId } from './lease-bytes.ts';
 import type { Revision } from './revision.ts';
 
@@ -9,7 +9,7 @@ import type { Revision } from './revision.ts';
  *   flags u8 | newest.main | [newest.sub] | newest.main − create_revision | version
  *   | [lease, 8 bytes]
  *   | number of trees u8 | size of the first tree u8 { main before − main | sub | size u8 }…
- *   | room for the checksum, which the backend fills
+ *   | room for the checksum, which `KeyIndex` or the backend fills
  *
  * The trees form the skew-binary list of the key's versions. Each entry is the root of a complete
  * tree of 2^size − 1 versions, newest first; the first root is the newest version. They give the
@@ -42,6 +42,8 @@ export class IndexUpdate {
   createRevision = 0;
   version = 0;
   lease = 0n;
+  /** That of the record that was read; 0 without one. */
+  checksum = 0;
   /** The added version's jump target; `jumpMain` is 0 if it has no target. */
   jumpMain = 0;
   jumpSub = 0;
@@ -62,6 +64,7 @@ export class IndexUpdate {
       this.version = 0;
       this.lease = 0n;
       this.#count = 0;
+      this.checksum = 0;
       return;
     }
     const flags = bytes[start] as number;
@@ -74,6 +77,7 @@ export class IndexUpdate {
     this.version = scratchReader.next();
     this.lease = takeLease(bytes, flags);
     this.#readTrees(bytes);
+    this.checksum = (flags & indexRoom.flag) === 0 ? 0 : readChecksum(bytes, scratchReader.at);
   }
 
   /**

@@ -8,6 +8,12 @@ import type {
   ReadTxn,
 } from '../../storage/backend/backend.ts';
 import { countPartially } from '../../storage/backend/backend.ts';
+import {
+  grave,
+  graveTerm,
+  keyCrcOf,
+  seal,
+} from '../../storage/backend/checksums/record-checksum.ts';
 import type { ValueRef } from '../../storage/backend/value-ref.ts';
 import { isTombstoneRecord } from './index-record.ts';
 import { LongKeys, shortKeyBytesMax } from './long-keys.ts';
@@ -40,14 +46,24 @@ export class KeyIndex {
     return place.owned(this.get(txn, key));
   }
 
-  /** `wasTombstone` tells whether the replaced record is a tombstone. */
-  put(txn: PointTxn, key: Uint8Array, record: Uint8Array, wasTombstone: boolean): void {
+  /**
+   * `wasTombstone` and `oldChecksum` describe the replaced record. The new one gets its checksum at
+   * once, because the key's next change may come before the commit, and passes it here.
+   */
+  put(
+    txn: PointTxn,
+    key: Uint8Array,
+    record: Uint8Array,
+    wasTombstone: boolean,
+    oldChecksum?: number,
+  ): void {
     if (key.length > shortKeyBytesMax) {
       this.#hasLongKeys = true;
       this.#long.set(txn, key, record);
       return;
     }
-    txn.put('index', key, record);
+    seal('index', keyCrcOf(key), record, 0, record.length);
+    txn.put('index', key, record, oldChecksum);
     if (isTombstoneRecord(record) !== wasTombstone) markTombstone(txn, key, !wasTombstone);
   }
 
@@ -92,10 +108,10 @@ export class KeyIndex {
   }
 }
 
-/** Records that a short key was deleted or recreated. */
+/** Records that a live short key was deleted, or a deleted one created again. */
 export function markTombstone(txn: PointTxn, key: Uint8Array, isDeleted: boolean): void {
-  if (isDeleted) txn.put('graves', key, emptyBytes);
-  else txn.delete('graves', key);
+  if (isDeleted) txn.put('graves', key, grave, 0);
+  else txn.delete('graves', key, graveTerm(key));
 }
 
 /** No short key sorts strictly between a long key's prefix and the key itself. */

@@ -264,7 +264,7 @@ export class MvccWriteTxn {
   #storeVersion(key: Uint8Array, end: number, wasTombstone: boolean): void {
     writeHistoryKey(scratchKey, scratchUpdate.main, scratchUpdate.sub);
     this.txn.append('history', scratchKey, scratchRecord.upTo(end));
-    this.#index.put(this.txn, key, scratchUpdate.encode(), wasTombstone);
+    this.#index.put(this.txn, key, scratchUpdate.encode(), wasTombstone, scratchUpdate.checksum);
   }
 
   #add(change: Change, storedBytes: number, lease: bigint): void {

@@ -17,7 +17,7 @@ import type { ValueRef } from './value-ref.ts';
  *   graves      deleted keys that `index` still has, so that live keys can be counted
  *   lease_keys  lease id, key → nothing
  *   local       facts about this file that are not replicated (format version)
- *   checksums   those of all buckets but the history and the index, whose records hold their own
+ *   checksums   those of all buckets but history, index and graves, whose records hold their own
  */
 export const buckets = [
   'meta',
@@ -149,12 +149,15 @@ export async function cursorsOf(pin: ReadTxn, access?: FileAccess): Promise<Open
 }
 
 export interface WriteTxn extends ReadTxn {
-  /** Copies the key and value. Keys are 1 to `backendKeyBytesMax` bytes. */
-  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void;
+  /**
+   * Copies the key and value. Keys are 1 to `backendKeyBytesMax` bytes. A caller that has read the
+   * record saves the commit a lookup by passing its `termOf` as `replaced`, or 0 if there was none.
+   */
+  put(bucket: Bucket, key: Uint8Array, value: Uint8Array, replaced?: number): void;
   /** Like `put` for a key greater than every key in the bucket, which is cheaper. */
   append(bucket: Bucket, key: Uint8Array, value: Uint8Array): void;
   /** Does nothing if the key is absent. */
-  delete(bucket: Bucket, key: Uint8Array): void;
+  delete(bucket: Bucket, key: Uint8Array, replaced?: number): void;
 }
 
 /** The operations on single keys, which are all that an import needs. */
@@ -265,6 +268,8 @@ export type ChangeRef = {
   readonly bucket: Bucket;
   /** The key was greater than every key of the bucket. */
   readonly isAppend: boolean;
+  /** As for `put`. */
+  readonly replaced?: number | undefined;
   readonly key: Buffer;
   readonly keyStart: number;
   readonly keyLength: number;
@@ -276,7 +281,7 @@ export type ChangeRef = {
 
 export interface Changes {
   readonly count: number;
-  /** True if no key of the history or the index changes twice. */
+  /** True if no key changes twice, apart from those in `local`. */
   readonly isEachKeyOnce?: boolean;
   /** Visits the changes in order. The argument of `visit` is reused for the next change. */
   forEach(visit: (change: ChangeRef) => void): void;

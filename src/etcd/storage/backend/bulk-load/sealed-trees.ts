@@ -7,7 +7,7 @@ import {
   hasRoom,
   isInline,
   keyCrcOf,
-  type Sums,
+  noSums,
   seal,
   sealHistory,
   sideKey,
@@ -28,7 +28,7 @@ export type NewTree = Pick<TreeBuilder, 'add' | 'finish'>;
 export class SealedTrees {
   readonly #store: NewStore;
   readonly #sides: TreeBuilder;
-  readonly #sums: Sums = { history: 0, index: 0 };
+  readonly #sums = noSums();
 
   constructor(store: NewStore) {
     this.#store = store;

@@ -1,3 +1,4 @@
+import { assert } from '../../../../base/assert.ts';
 import { compareBytes, emptyBytes, equalBytes, isBefore } from '../../../../base/bytes.ts';
 import {
   type Bucket,
@@ -126,13 +127,20 @@ export class CheckedTxn implements ReadTxn {
   ): Iterable<Entry> {
     const { reverse = false, isBorrowed = false, limit = Infinity, offset = 0 } = options;
     const verify = options.keysOnly === true ? isKeyIntact : isIntact;
+    assert(
+      !reverse || to === undefined,
+      "a verified range goes backwards only from its table's end",
+    );
     if (limit <= 0 || !isBefore(from, to)) return;
     let count = 0;
     try {
       if (!reverse) this.#checkNeighbour(bucket, from, 'before');
-      else if (to !== undefined) this.#checkNeighbour(bucket, to, 'after');
-      const [start, end] = reverse ? [emptyBytes, to] : [from, undefined];
-      for (const entry of this.#below.range(bucket, start, end, { reverse, isBorrowed, offset })) {
+      const start = reverse ? emptyBytes : from;
+      for (const entry of this.#below.range(bucket, start, undefined, {
+        reverse,
+        isBorrowed,
+        offset,
+      })) {
         const key = entry[0];
         const value = entry[1];
         const isInside = reverse ? compareBytes(key, from) >= 0 : isBefore(key, to);

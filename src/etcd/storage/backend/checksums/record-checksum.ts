@@ -9,22 +9,25 @@ import { bucketNumber } from '../write-behind/pending-writes.ts';
  *
  *   history     header length u8 | flags u8 | … | key check u16 | checksum u32 | KeyValue
  *   index       flags u8 | … | checksum u32
+ *   graves      flags u8 | checksum u32
  *   the others  in the table `checksums`:  bucket's number u8 | key → checksum u32
  *
  * The key check is the low half of the key's own CRC. With it, a revision can be trusted although
  * its value is damaged, and without reading that value.
  *
- * The writer of a history or index record sets a flag and leaves room, which the commit fills.
+ * The writer of such a record sets a flag and leaves room, which the commit fills.
  */
 export const historyRoom = { flag: 16, bytes: 6 } as const;
 export const indexRoom = { flag: 8, bytes: 4 } as const;
 export const checksumBytes = 4;
+/** A record of `graves` says nothing but its key. Earlier releases leave it empty. */
+export const grave: Uint8Array = Uint8Array.of(indexRoom.flag, 0, 0, 0, 0);
 
 /** The tables whose records hold their own checksums. */
-export type InlineBucket = 'history' | 'index';
+export type InlineBucket = 'history' | 'index' | 'graves';
 
 export function isInline(bucket: string): bucket is InlineBucket {
-  return bucket === 'history' || bucket === 'index';
+  return bucket === 'history' || bucket === 'index' || bucket === 'graves';
 }
 
 export function hasRoom(
@@ -34,22 +37,23 @@ export function hasRoom(
   end: number,
 ): boolean {
   const first = bytes[start] as number;
-  if (bucket === 'index') return end - start > indexRoom.bytes && (first & indexRoom.flag) !== 0;
+  if (bucket !== 'history') return end - start > indexRoom.bytes && (first & indexRoom.flag) !== 0;
   if (!(first >= 2 + historyRoom.bytes && first <= end - start)) return false;
   return ((bytes[start + 1] as number) & historyRoom.flag) !== 0;
 }
 
 /** A copy of the record that has room for its checksum. Stores without checksums may lack it. */
 export function withRoom(bucket: InlineBucket, record: Uint8Array): Buffer {
+  if (bucket === 'graves') return Buffer.from(grave);
   const { length } = record;
-  const room = bucket === 'index' ? indexRoom : historyRoom;
+  const room = bucket !== 'history' ? indexRoom : historyRoom;
   const added = hasRoom(bucket, record, 0, length) ? 0 : room.bytes;
-  const at = bucket === 'index' ? length : Math.min(record[0] as number, length);
+  const at = bucket !== 'history' ? length : Math.min(record[0] as number, length);
   const copy = Buffer.allocUnsafe(length + added).fill(0, at, at + added);
   copyBytes(record, 0, at, copy, 0);
   copyBytes(record, at, length, copy, at + added);
   if (bucket === 'history') copy[0] = at + added;
-  (copy[bucket === 'index' ? 0 : 1] as number) |= room.flag;
+  (copy[bucket !== 'history' ? 0 : 1] as number) |= room.flag;
   return copy;
 }
 
@@ -93,7 +97,7 @@ export function isIntact(
   end: number,
 ): boolean {
   if (!hasRoom(bucket, bytes, start, end)) return false;
-  const at = (bucket === 'index' ? end : start + (bytes[start] as number)) - checksumBytes;
+  const at = (bucket !== 'history' ? end : start + (bytes[start] as number)) - checksumBytes;
   const crc = crcOf(bytes, at + checksumBytes, end, crcOf(bytes, start, at, keyCrc));
   return crc === readChecksum(bytes, at);
 }
@@ -106,7 +110,7 @@ export function isKeyIntact(
   start: number,
   end: number,
 ): boolean {
-  if (bucket === 'index') return isIntact(bucket, keyCrc, bytes, start, end);
+  if (bucket !== 'history') return isIntact(bucket, keyCrc, bytes, start, end);
   if (!hasRoom(bucket, bytes, start, end)) return false;
   const at = start + (bytes[start] as number) - historyRoom.bytes;
   return ((bytes[at] as number) | ((bytes[at + 1] as number) << 8)) === (keyCrc & 0xffff);
@@ -114,7 +118,7 @@ export function isKeyIntact(
 
 /**
  * What a record adds to the sum of its table. History records never change, so their keys say
- * enough. An index record counts with its checksum, so that an earlier version changes the sum.
+ * enough. Any other record counts with its checksum, so that an earlier version changes the sum.
  */
 export function termOf(
   bucket: InlineBucket,
@@ -123,6 +127,11 @@ export function termOf(
   end: number,
 ): number {
   return bucket === 'history' ? keyCrc : readChecksum(bytes, end - checksumBytes);
+}
+
+/** The `termOf` of a key's record in `graves`. */
+export function graveTerm(key: Uint8Array): number {
+  return crcOf(grave, 0, 1, keyCrcOf(key));
 }
 
 export function keyCrcOf(key: Uint8Array, start = 0, end = key.length): number {
@@ -160,28 +169,39 @@ export function matchesSide(key: Uint8Array, value: Uint8Array, side: Uint8Array
 }
 
 /*
- * The last record of `checksums` has the sums of the history and of the index, modulo 2^32. Each
+ * The last record of `checksums` has a sum for each of those three tables, modulo 2^32. Each
  * transaction updates it, so a record that vanishes or returns to an earlier version shows.
  *
- *   ff → sum of the history u32 | sum of the index u32 | checksum of those eight bytes u32
+ *   ff → history u32 | index u32 | graves u32 | checksum of those twelve bytes u32
  */
 export const sumsKey = Buffer.of(0xff);
+const summed: readonly InlineBucket[] = ['history', 'index', 'graves'];
+const sumsBytes = summed.length * checksumBytes;
 
 export type Sums = Record<InlineBucket, number>;
 
-export function encodeSums({ history, index }: Sums): Buffer {
-  const bytes = Buffer.alloc(3 * checksumBytes);
-  writeChecksum(bytes, 0, history);
-  writeChecksum(bytes, 4, index);
-  writeChecksum(bytes, 8, crcOf(bytes, 0, 8, 0));
+export function noSums(): Sums {
+  return { history: 0, index: 0, graves: 0 };
+}
+
+export function encodeSums(sums: Sums, added = noSums()): Buffer {
+  const bytes = Buffer.alloc(sumsBytes + checksumBytes);
+  for (const [at, bucket] of summed.entries()) {
+    writeChecksum(bytes, at * checksumBytes, sums[bucket] + added[bucket]);
+  }
+  writeChecksum(bytes, sumsBytes, crcOf(bytes, 0, sumsBytes, 0));
   return bytes;
 }
 
 /** A store that has never had a key lacks the record. Returns undefined if it is damaged. */
 export function decodeSums(bytes: Uint8Array | undefined): Sums | undefined {
-  if (bytes === undefined) return { history: 0, index: 0 };
-  const isWhole = bytes.length === 12 && readChecksum(bytes, 8) === crcOf(bytes, 0, 8, 0);
-  return isWhole ? { history: readChecksum(bytes, 0), index: readChecksum(bytes, 4) } : undefined;
+  const sums = noSums();
+  if (bytes === undefined) return sums;
+  if (bytes.length !== sumsBytes + checksumBytes) return undefined;
+  if (readChecksum(bytes, sumsBytes) !== crcOf(bytes, 0, sumsBytes, 0)) return undefined;
+  for (const [at, bucket] of summed.entries())
+    sums[bucket] = readChecksum(bytes, at * checksumBytes);
+  return sums;
 }
 
 /** Checksums are signed here, like the results of `crcOf`. */

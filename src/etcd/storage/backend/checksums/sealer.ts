@@ -11,7 +11,7 @@ import {
   type InlineBucket,
   isInline,
   keyCrcOf,
-  type Sums,
+  noSums,
   seal,
   sideKey,
   sideValue,
@@ -32,7 +32,7 @@ type FindOld = (bucket: InlineBucket, key: Uint8Array, place: ValueRef) => boole
 class Sealer {
   readonly #findOld: FindOld;
   readonly #setSide: SetSide;
-  readonly #added: Sums = { history: 0, index: 0 };
+  readonly #added = noSums();
 
   constructor(findOld: FindOld, setSide: SetSide) {
     this.#findOld = findOld;
@@ -40,7 +40,8 @@ class Sealer {
   }
 
   /** Writes into the room of the change's value. */
-  add({ bucket, isAppend, key, keyStart, keyLength, value, valueStart, valueLength }: ChangeRef) {
+  add(change: ChangeRef): void {
+    const { bucket, isAppend, key, keyStart, keyLength, value, valueStart, valueLength } = change;
     const keyEnd = keyStart + keyLength;
     const end = valueStart + valueLength;
     const keyCrc = keyCrcOf(key, keyStart, keyEnd);
@@ -49,7 +50,8 @@ class Sealer {
       return this.#setSide(sideKey(bucket, key, keyStart, keyEnd), side);
     }
     let sum = this.#added[bucket];
-    if (!isAppend && this.#findOld(bucket, viewOf(key, keyStart, keyEnd), scratchPlace)) {
+    if (change.replaced !== undefined) sum -= change.replaced;
+    else if (!isAppend && this.#findOld(bucket, viewOf(key, keyStart, keyEnd), scratchPlace)) {
       sum -= termOf(bucket, keyCrc, scratchPlace.bytes, scratchPlace.end);
     }
     if (value !== undefined) {
@@ -61,14 +63,9 @@ class Sealer {
 
   /** Damaged sums stay as they are, so that no write hides their damage. */
   end(stored: ReadTxn): void {
-    const { history, index } = this.#added;
-    if (history === 0 && index === 0) return;
+    if (Object.values(this.#added).every((sum) => sum === 0)) return;
     const sums = decodeSums(stored.get('checksums', sumsKey));
-    if (sums === undefined) return;
-    this.#setSide(
-      sumsKey,
-      encodeSums({ history: sums.history + history, index: sums.index + index }),
-    );
+    if (sums !== undefined) this.#setSide(sumsKey, encodeSums(sums, this.#added));
   }
 }
 

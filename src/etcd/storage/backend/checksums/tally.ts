@@ -93,7 +93,7 @@ export class Tally {
       return this.#stored !== undefined;
     }
     const keyCrc = keyCrcOf(key, keyStart + 1, keyEnd);
-    // A damaged number must not make the history or the index look incomplete.
+    // A damaged number must not make a table with a sum look incomplete.
     const at = isInline(buckets[number] ?? '') ? buckets.length : number;
     (this.#sums[at] as number) -= sideTerm(keyCrc, readChecksum(value, start));
     return end - start === checksumBytes;

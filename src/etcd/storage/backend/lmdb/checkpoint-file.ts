@@ -1,4 +1,5 @@
 import { crc32c } from '@node-rs/crc32';
+import { exitError } from '../../../../base/reports/exit-reason.ts';
 import {
   type Disk,
   type FileIdentity,
@@ -95,10 +96,13 @@ export function decodeCheckpoint(input: Uint8Array): Checkpoint {
 /** undefined when there is no such file; throws when it is damaged. */
 export async function readCheckpoint(disk: Disk, path: string): Promise<Checkpoint | undefined> {
   if (!(await disk.exists(path))) return undefined;
+  let bytes: Uint8Array | undefined;
   try {
-    return decodeCheckpoint(await readWholeFile(disk, path));
+    bytes = await readWholeFile(disk, path);
+    return decodeCheckpoint(bytes);
   } catch (cause) {
-    throw new Error(`cannot read ${path}`, { cause });
+    // Only bytes that were read can show damage. An I/O error may pass.
+    throw exitError(bytes ? 'DamagedData' : 'Other', `cannot read ${path}`, { cause });
   }
 }
 

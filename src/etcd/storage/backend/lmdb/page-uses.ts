@@ -57,11 +57,12 @@ export class PageUses {
   }
 
   /** Marks the pages that a record of the free list names. free-list.ts has its layout. */
-  *free(record: Buffer): Iterable<PageProblem> {
+  free(record: Buffer): PageProblem[] {
+    const [marks, problems] = [this.#marks, [] as PageProblem[]];
     const count = record.length < 8 ? 0 : u64(record, 0);
     if (record.length < 8 * (count + 1)) {
       const message = `an entry of ${record.length} bytes says that it names ${count} pages`;
-      return yield damage('free-list', undefined, message);
+      return [damage('free-list', undefined, message)];
     }
     for (let at = 8, run = 1; at <= 8 * count; at += 8) {
       const number = record.readInt32LE(at + 4) * 2 ** 32 + record.readUInt32LE(at);
@@ -69,17 +70,19 @@ export class PageUses {
       if (number <= 0) continue;
       if (number < 2 || number + run > this.#lastPage + 1) {
         const message = `it names page ${number + run - 1}, there are ${this.#lastPage + 1}`;
-        return yield damage('free-list', undefined, message);
+        return [...problems, damage('free-list', undefined, message)];
       }
       // The file may end before free pages.
-      for (let page = number; page < Math.min(number + run, this.length); page++) {
-        const mark = this.#marks[page] as number;
-        if ((mark & used) !== 0) yield damage('free-and-used', page, 'it is free and used');
-        else if (mark === free) yield waste('free-twice', page, 'it is free twice');
-        this.#marks[page] = mark | free;
+      for (let page = number; page < Math.min(number + run, marks.length); page++) {
+        const mark = marks[page] as number;
+        if ((mark & used) !== 0)
+          problems.push(damage('free-and-used', page, 'it is free and used'));
+        else if (mark === free) problems.push(waste('free-twice', page, 'it is free twice'));
+        marks[page] = mark | free;
       }
       run = 1;
     }
+    return problems;
   }
 
   /** The used pages, apart from the meta pages. */

@@ -241,7 +241,7 @@ export class TreeWalk {
     if (name === tablesName) {
       problems = [damage('stray-entry', leaf.number, 'an entry that is not a table')];
     } else if (isTable) problems = [damage('stray-table', leaf.number, 'a table inside a table')];
-    else if (name === freeListName) problems = [...this.uses.free(value.subarray(start, end))];
+    else if (name === freeListName) problems = this.uses.free(value.subarray(start, end));
     else {
       if (bucket === undefined || this.#tally === undefined) return true;
       const keyEnd = valueStartAt(page, node);

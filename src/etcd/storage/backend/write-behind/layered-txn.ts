@@ -125,16 +125,16 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
     };
   }
 
-  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
-    this.#activeOf(bucket).set(bucket, key, value);
+  put(bucket: Bucket, key: Uint8Array, value: Uint8Array, replaced?: number): void {
+    this.#activeOf(bucket).set(bucket, key, value, replaced);
   }
 
   append(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
     this.#activeOf(bucket).append(bucket, key, value);
   }
 
-  delete(bucket: Bucket, key: Uint8Array): void {
-    this.#activeOf(bucket).set(bucket, key, undefined);
+  delete(bucket: Bucket, key: Uint8Array, replaced?: number): void {
+    this.#activeOf(bucket).set(bucket, key, undefined, replaced);
   }
 
   async laterCommit(): Promise<FileCommit | undefined> {

@@ -18,6 +18,7 @@ import { type ValueRef, viewOf } from '../value-ref.ts';
  *
  *   chunks   byte buffers, filled from the start: keys and values one after the other
  *   fields   of each entry: hash | bucket | key: chunk, start, length | value: chunk, start, length
+ *            | what the entry's first change has replaced
  *   slots    hash table of entry numbers + 1, linear probing, at most half full
  *
  * A value's length of −1 says that the key is deleted. A new value of the same key goes to a new
@@ -34,14 +35,17 @@ const Field = {
   valueChunk: 5,
   valueStart: 6,
   valueLength: 7,
+  replaced: 8,
 } as const;
 
-const stride = 8;
+const stride = 9;
 /** An entry's size in `fields` and `slots`. */
 const entryBytes = 4 * (stride + 3);
 const deleted = -1;
 /** A flag in the bucket field for an appended key. */
 const appendMark = 0x100;
+/** Another flag there, for an entry that has the field `replaced`. */
+const replacedMark = 0x200;
 const bucketMask = appendMark - 1;
 const noBytes = Buffer.alloc(0);
 const slotsMin = 1024;
@@ -125,6 +129,7 @@ export class ChunkPool {
 class Place implements ChangeRef {
   bucket: Bucket = 'meta';
   isAppend = false;
+  replaced: number | undefined = undefined;
   key: Buffer = noBytes;
   keyStart = 0;
   keyLength = 0;
@@ -217,9 +222,13 @@ export class PendingWrites implements Changes {
   }
 
   /** Copies the key and value. An undefined value deletes the key. */
-  set(bucket: Bucket, key: Uint8Array, value: Uint8Array | undefined): void {
+  set(bucket: Bucket, key: Uint8Array, value: Uint8Array | undefined, replaced?: number): void {
     assertKey(key);
+    const newId = this.#count;
     this.#set(bucket, key, hashKey(bucket, key), value);
+    if (replaced === undefined || this.#count === newId) return;
+    (this.#fields[newId * stride + Field.bucket] as number) |= replacedMark;
+    this.#fields[newId * stride + Field.replaced] = replaced;
   }
 
   /** Like `set`, for an entry of another instance. */
@@ -319,6 +328,8 @@ export class PendingWrites implements Changes {
     const bucket = this.#fields[base + Field.bucket] as number;
     place.bucket = buckets[bucket & bucketMask] as Bucket;
     place.isAppend = (bucket & appendMark) !== 0;
+    place.replaced =
+      (bucket & replacedMark) === 0 ? undefined : this.#fields[base + Field.replaced];
     place.key = this.#chunks[this.#fields[base + Field.keyChunk] as number] as Buffer;
     place.keyStart = this.#fields[base + Field.keyStart] as number;
     place.keyLength = this.#fields[base + Field.keyLength] as number;
@@ -467,7 +478,7 @@ export class PendingWrites implements Changes {
 
   #replace(id: number): void {
     const base = id * stride;
-    (this.#fields[base + Field.bucket] as number) &= bucketMask;
+    (this.#fields[base + Field.bucket] as number) &= ~appendMark;
     const chunk = this.#fields[base + Field.valueChunk] as number;
     const length = this.#fields[base + Field.valueLength] as number;
     if (chunk >= this.#chunksMark) this.#dropOwnChunk(chunk, length);
