@@ -139,7 +139,7 @@ const server = rules('src/etcd', serverBasics, {
   'api/page consensus/leader': [
     `config ${fileSystem} state/membership state/mvcc`,
     'node:*',
-    `${seen} ${metrics} storage/data-dir/comparison-record.ts`,
+    `${seen} ${metrics} storage/data-dir`,
   ],
   'api/tracing': ['transport api/forwarded-stream.ts', '@opentelemetry/*', 'config'],
   bootstrap: [`${stored} config consensus/raft consensus/peer`, '*', 'consensus/boot-state.ts'],

@@ -5,7 +5,17 @@ export type StoreHash = {
   readonly hash: number;
   readonly hashRevision: number;
   readonly compactRevision: number;
+  /**
+   * The store came from a snapshot, and no comparison has found all voters equal since. Undefined
+   * if the member cannot tell, as Go etcd and releases before 0.10 cannot.
+   */
+  readonly isCopy?: boolean | undefined;
 };
+
+/** Reads `isCopy` from the answer of the call Origin, which Go etcd lacks. */
+export function isCopyIn(origin: { readonly storeKind: string } | undefined): boolean | undefined {
+  return origin?.storeKind ? origin.storeKind !== 'original' : undefined;
+}
 
 /** For each started GiB of a store. With small keys on a network disk, each key can cost a read. */
 const hashMsPerGib = 10 * 60_000;
@@ -27,9 +37,9 @@ export function storeHashOf(
   answer: StoreHash & { readonly header?: { readonly revision: number } | undefined },
   askedRevision: number,
 ): StoreHash {
-  const { hash, compactRevision, hashRevision, header } = answer;
+  const { hash, compactRevision, hashRevision, header, isCopy } = answer;
   const revision = hashRevision || askedRevision || (header?.revision ?? 0);
-  return { hash, compactRevision, hashRevision: revision };
+  return { hash, compactRevision, hashRevision: revision, isCopy };
 }
 
 export function areComparable(a: StoreHash, b: StoreHash): boolean {
@@ -39,12 +49,16 @@ export function areComparable(a: StoreHash, b: StoreHash): boolean {
 export type Tally<T> = {
   /** The largest group of comparable hashes; empty unless it has two. */
   readonly compared: readonly T[];
-  /** Those of them that are equal and more than half of all voters; empty if there are none. */
+  /** Those that are equal, if they are all voters, or more than half even without the copies. */
   readonly majority: readonly T[];
   /** Those that differ from the majority. Without a majority, any of them may be wrong. */
   readonly differing: readonly T[];
 };
 
+/**
+ * A copy has the damage of its source, so the two must not outvote a member that is right. A member
+ * that cannot tell may be a copy too. If none can tell, all count, as they do in their own release.
+ */
 export function tally<T extends StoreHash>(hashes: readonly T[], voterCount: number): Tally<T> {
   const largest = (all: readonly T[], areAlike: (a: T, b: T) => boolean): readonly T[] =>
     all
@@ -52,8 +66,11 @@ export function tally<T extends StoreHash>(hashes: readonly T[], voterCount: num
       .reduce((most, group) => (group.length > most.length ? group : most), []);
   const comparable = largest(hashes, areComparable);
   const equal = largest(comparable, (a, b) => a.hash === b.hash);
-  const majority = equal.length > voterCount / 2 ? equal : [];
+  const canAnyTell = hashes.some(({ isCopy }) => isCopy !== undefined);
+  const counted = canAnyTell ? equal.filter(({ isCopy }) => isCopy === false) : equal;
   const areAllEqual = equal.length === comparable.length;
+  const isUnanimous = areAllEqual && equal.length >= voterCount;
+  const majority = isUnanimous || counted.length > voterCount / 2 ? equal : [];
   return {
     compared: comparable.length > 1 ? comparable : [],
     majority,

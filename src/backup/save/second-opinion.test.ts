@@ -13,6 +13,7 @@ type Fake = {
   readonly refuses?: true;
   readonly hangs?: true;
   readonly memberId?: bigint;
+  readonly storeKind?: string;
 };
 
 function setUp(fakes: readonly Fake[]) {
@@ -22,9 +23,17 @@ function setUp(fakes: readonly Fake[]) {
   const asked: { at: number; revision: number; deadline: number }[] = [];
   const connect = async ([endpoint]: readonly string[]) => {
     const at = Number(endpoint);
-    const { keys = 5, memberId = BigInt(at), refuses, hangs, ...fake } = fakes[at] ?? {};
+    const {
+      keys = 5,
+      memberId = BigInt(at),
+      refuses,
+      hangs,
+      storeKind = 'original',
+      ...fake
+    } = fakes[at] ?? {};
     const call = async ({ path }: { path: string }, { revision = 0 }, deadline: number) => {
       if (path.endsWith('Range')) return { count: keys };
+      if (path.endsWith('Origin')) return { header: { memberId }, storeKind };
       asked.push({ at, revision, deadline });
       if (refuses) throw new Error('it lags, is down or has compacted the revision');
       if (hangs) await new Promise(() => {});
@@ -116,6 +125,25 @@ test('a difference that no majority decides is recorded, with a warning', async 
     assert.deepEqual(await opinion, { comparison: 'different', comparedWith: 'm1' });
     assert.match(said.join(), /may be damaged/);
   }
+});
+
+test('a copy makes no majority, for or against the backup', async () => {
+  const copy = { storeKind: 'copy' };
+  for (const [fakes, comparedWith] of [
+    [[{}, bad, { ...bad, ...copy }], 'm1, m2'],
+    [[{}, bad, copy], 'm1'],
+    [[copy, bad, {}], 'm1'],
+  ] as const) {
+    const { opinion, said } = setUp(fakes);
+    assert.deepEqual(await opinion, { comparison: 'different', comparedWith });
+    assert.doesNotMatch(said.join(), /Replace/);
+  }
+});
+
+test('a majority decides where no member can tell whether it is a copy', async () => {
+  const old = { storeKind: '' };
+  const { opinion } = setUp([old, { ...old, ...bad }, { ...old, ...bad }]);
+  await assert.rejects(opinion, OutvotedError);
 });
 
 test('a save that is stopped does not wait for a hash', async () => {

@@ -4,6 +4,7 @@
  */
 import {
   areComparable,
+  isCopyIn,
   revisionToHash,
   type StoreHash,
   storeHashOf,
@@ -13,7 +14,7 @@ import type { Connection } from '../../client/connection.ts';
 import type { ClusterView, MemberView } from '../../ctl/status/cluster-view.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import type { BackupMetadata } from '../destination/metadata.ts';
-import { deadlineOf, otherMemberMs, type Source } from '../source.ts';
+import { deadlineOf, otherMemberMs, refusedOnly, type Source } from '../source.ts';
 import { countKeys, type Hashed } from './member-snapshot.ts';
 
 export type Opinion = Pick<BackupMetadata, 'comparison' | 'comparedWith'>;
@@ -63,14 +64,17 @@ export async function secondOpinion(comparing: Comparing, hashed: Hashed): Promi
   }
   if (others.length === 0) return {};
   const voterCount = view.members.filter(({ isLearner }) => !isLearner).length;
-  const { majority } = tally([own, ...others], voterCount);
   const membersOf = (some: readonly MemberHash[]) => some.map((one) => one.member);
-  if (majority.length > 0 && !majority.includes(own)) {
-    throw new OutvotedError(revision, membersOf(majority));
-  }
   const different = membersOf(others.filter((one) => one.hash !== hash));
   const equal = membersOf(others.filter((one) => one.hash === hash));
   if (different.length === 0) return { comparison: 'equal', comparedWith: namesOf(equal) };
+  const withKind = async (one: MemberHash) => {
+    return { ...one, isCopy: await isCopyAt(comparing, one.member).catch(() => true) };
+  };
+  const { majority } = tally(await Promise.all([own, ...others].map(withKind)), voterCount);
+  if (majority.some((one) => one.hash !== hash)) {
+    throw new OutvotedError(revision, membersOf(majority));
+  }
   const difference = `the data of ${namesOf(different)} differs from that of ${member.name} at revision ${revision}`;
   if (majority.length > 0) {
     say(`Warning: ${difference}, which a majority has. Replace ${namesOf(different)}`);
@@ -81,12 +85,13 @@ export async function secondOpinion(comparing: Comparing, hashed: Hashed): Promi
 }
 
 /** Rejects if the member is down or slow, lacks the revision, or has compacted it. */
-async function hashAt(
-  { source, view, stop }: Comparing,
+function hashAt(
+  comparing: Comparing,
   other: MemberView,
   { figures, tookMs }: Hashed,
 ): Promise<StoreHash | undefined> {
-  const ask = async (connection: Connection): Promise<StoreHash | undefined> => {
+  const { source, view } = comparing;
+  return askMember(comparing, other, async (connection) => {
     const deadline = deadlineOf(source) + slownessMax * tookMs;
     const revision = revisionToHash(figures.revision, figures.compactRevision);
     const answer = await connection.call(methods.Maintenance.HashKV, { revision }, deadline);
@@ -98,7 +103,25 @@ async function hashAt(
       figures.keys === 0 &&
       (await countKeys(connection, figures.revision, deadline)) === 0;
     return isUnproven ? undefined : storeHashOf(answer, revision);
-  };
+  });
+}
+
+/** Undefined if the member cannot tell, or tells only root. Rejects if it does not answer. */
+function isCopyAt(comparing: Comparing, member: MemberView): Promise<boolean | undefined> {
+  return askMember(comparing, member, async (connection) => {
+    const deadline = deadlineOf(comparing.source);
+    const origin = await connection.call(methods.Data.Origin, {}, deadline).catch(refusedOnly);
+    // Behind a load balancer another member may answer, and this one may be a copy.
+    return origin && origin.header?.memberId !== member.id ? true : isCopyIn(origin);
+  });
+}
+
+/** Undefined if the backup is stopped meanwhile. */
+async function askMember<T>(
+  { source, stop }: Comparing,
+  other: MemberView,
+  ask: (connection: Connection) => Promise<T>,
+): Promise<T | undefined> {
   stop.throwIfAborted();
   const connection = await source.session.connect([other.endpoint], otherMemberMs);
   // Closing the connection would end a call that is under way only a second later.

@@ -3,7 +3,7 @@ import { unlessDamaged } from '../../proto/errors.ts';
 import { AlarmRequest_AlarmAction, AlarmType } from '../../proto/generated/etcdserverpb.ts';
 import { formatId } from '../../proto/ids.ts';
 import { asRoot } from '../api/service/access.ts';
-import { requestTimeoutMs } from '../config/config.ts';
+import { type ComparisonSettings, type Config, requestTimeoutMs } from '../config/config.ts';
 import { ComparisonMonitor } from '../consensus/leader/comparison-monitor.ts';
 import { CorruptionChecker } from '../consensus/leader/corruption-checker.ts';
 import { CorruptionMonitor } from '../consensus/leader/corruption-monitor.ts';
@@ -19,6 +19,7 @@ import {
   readComparisonRecord,
   writeComparisonRecord,
 } from '../storage/data-dir/comparison-record.ts';
+import { comparedHash, comparedUsers } from './compared-state.ts';
 import { sampleComparison } from './metrics.ts';
 import type { OpenedMember } from './open-member.ts';
 
@@ -147,11 +148,13 @@ function createCorruptionMonitor(
 }
 
 function createComparisonMonitor(
-  { config, boot, state, dir, security, environment, metrics, log: parent }: OpenedMember,
+  opened: OpenedMember,
   replicatedLog: ReplicatedLog,
   stopping: AbortSignal,
 ): ComparisonMonitor | undefined {
-  if (config.comparison === undefined) return undefined;
+  const { config, boot, state, dir, copied, security, environment, metrics, log: parent } = opened;
+  const settings = comparisonSettingsOf(config);
+  if (settings === undefined) return undefined;
   const { clock, disk } = environment;
   const log = parent.child('corruption');
   const common = {
@@ -161,13 +164,19 @@ function createComparisonMonitor(
   };
   const monitor = new ComparisonMonitor({
     ...common,
-    settings: config.comparison,
+    settings,
+    copied,
+    isLoading: () => state.loading !== undefined,
     isLeader: () => replicatedLog.isLeader(),
     reachPeers: () => reachPeers({ ...common, clusterId: boot.clusterId, dialer: security.dialer }),
     store: () => state.current.store,
     storeBytes: () => state.current.backend.sizeBytes(),
-    hash: (revision, signal) => state.hashKv(revision, signal),
-    lastCompaction: () => state.current.store.compactionHashes().at(-1),
+    hash: (revision, signal) => comparedHash(opened, revision, signal),
+    users: () => comparedUsers(opened),
+    lastCompaction: () => {
+      const last = state.current.store.compactionHashes().at(-1);
+      return last && { ...last, isCopy: copied.isCopy };
+    },
     hasAlarm: () => state.current.alarms.has(AlarmType.CORRUPT),
     raiseAlarm: (member) => raiseAlarm(replicatedLog, log, member),
     readRecord: () => readComparisonRecord(dir, disk),
@@ -175,6 +184,14 @@ function createComparisonMonitor(
   });
   metrics.beforeScrape(() => sampleComparison(metrics, monitor.record));
   return monitor;
+}
+
+/** With only etcd's checks a copy still compares, or no majority could follow their alarm. */
+function comparisonSettingsOf(config: Config): ComparisonSettings | undefined {
+  const { comparison, corruptCheckMs, gates, compactHashCheckMs: checkMs } = config;
+  if (comparison !== undefined || !(corruptCheckMs > 0 || gates.CompactHashCheck))
+    return comparison;
+  return { intervalMs: 24 * 3_600_000, checkMs, isPeriodic: false, followsCompactions: false };
 }
 
 function raiseAlarm({ loop }: ReplicatedLog, log: Log, memberID: bigint): void {
@@ -225,6 +242,7 @@ function checkerOf(member: OpenedMember, actions: Actions): CorruptionChecker {
   return new CorruptionChecker({
     ...common,
     hash: (revision) => state.current.store.hashKv(revision),
+    isCopy: () => member.copied.isCopy,
     compactionHashes: () => state.current.store.compactionHashes(),
     peerHashes: (revision) => peerHashes(asking, revision),
   });

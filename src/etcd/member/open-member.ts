@@ -15,6 +15,7 @@ import { recordFirstRevision } from '../state/first-revision.ts';
 import { LiveState } from '../state/live-state.ts';
 import { readLogIdentity, recordLogIdentity } from '../state/log-identity.ts';
 import { StateMeter } from '../state/state-meter.ts';
+import { CopiedStore } from '../storage/data-dir/copied-store.ts';
 import type { DataDir } from '../storage/data-dir/data-dir.ts';
 import { type Origin, openOrigin } from '../storage/data-dir/origin.ts';
 import type { Disk, DiskLock } from '../storage/file-system/disk.ts';
@@ -42,6 +43,7 @@ export type OpenedMember = {
   readonly auth: MemberAuth;
   readonly boot: Boot;
   readonly origin: Origin;
+  readonly copied: CopiedStore;
   readonly metrics: EtcdMetrics;
   readonly storage: StorageMonitor;
   readonly contention: Contention;
@@ -110,8 +112,9 @@ export async function openMember(
   recordLogIdentity(state.current.backend, booted.wal.metadata);
   await recordFirstRevision(state.current, booted);
   auth.simpleTokens.ignoreUpTo(booted.entries.at(-1)?.index ?? booted.snapshotIndex);
+  const copied = await CopiedStore.open(dir, disk, () => state.current.backend.dir);
   const opened = { dir, lock, security, state, auth, boot: booted, origin, metrics, storage };
-  return { config, log, environment, contention, ...opened };
+  return { config, log, environment, contention, copied, ...opened };
 }
 
 function openSharing(

@@ -12,6 +12,7 @@ import type { RpcServices } from '../api/grpc/rpcs.ts';
 import { type VersionSource, versionJson } from '../api/http/version.ts';
 import { peerDialTimeoutMs } from '../config/config.ts';
 import type { Boot } from '../consensus/boot-state.ts';
+import type { UsersHash } from '../consensus/leader/compare-members.ts';
 import type { ConsensusLoop } from '../consensus/loop.ts';
 import type {
   DisconnectEvidence,
@@ -24,6 +25,7 @@ import { readFirstRevision } from '../state/first-revision.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { versionForPeers } from '../state/membership/etcd-version.ts';
 import type { Member } from '../state/membership/member.ts';
+import { comparedHash, comparedUsers } from './compared-state.ts';
 import type { OpenedMember } from './open-member.ts';
 import { peerListeners } from './security.ts';
 import type { StartupGate } from './startup-gate.ts';
@@ -69,6 +71,7 @@ const APPLY_WAIT_STEP_MS = 10;
 
 /** Handles the requests of other members on the peer port. */
 class MemberPeerHandlers implements PeerHandlers {
+  readonly #opened: OpenedMember;
   readonly #boot: Boot;
   readonly #state: LiveState;
   readonly #clock: Clock;
@@ -76,7 +79,9 @@ class MemberPeerHandlers implements PeerHandlers {
   readonly #owner: PortOwner;
   readonly #holdsVersion: boolean;
 
-  constructor({ config, boot, state, log, environment }: OpenedMember, owner: PortOwner) {
+  constructor(opened: OpenedMember, owner: PortOwner) {
+    const { config, boot, state, log, environment } = opened;
+    this.#opened = opened;
     this.#clock = environment.clock;
     this.#boot = boot;
     this.#state = state;
@@ -131,7 +136,11 @@ class MemberPeerHandlers implements PeerHandlers {
   }
 
   hashKv(revision: number, signal: AbortSignal): Promise<PeerHashKv> {
-    return this.#state.hashKv(revision, signal);
+    return comparedHash(this.#opened, revision, signal);
+  }
+
+  users(): UsersHash {
+    return comparedUsers(this.#opened);
   }
 
   promoteMember(id: bigint, token: string | undefined): Promise<readonly Member[]> {

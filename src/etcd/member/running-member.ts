@@ -139,7 +139,7 @@ export class RunningMember implements Participant {
       isUnfit: () => this.isUnfit,
       version: this.version,
       compactionDone: (revision) => replicatedLog.compactionDone(revision),
-      origin: () => this.#origin,
+      origin: () => ({ ...this.#origin, storeKind: opened.copied.isCopy ? 'copy' : 'original' }),
       contention: opened.contention,
       storageWarnings: () => opened.storage.warnings,
       volume: this.#volume,

@@ -1,4 +1,5 @@
-import { hashTimeoutMs, storeHashOf, tally } from '../../base/store-hashes.ts';
+import { hashTimeoutMs, isCopyIn, storeHashOf, tally } from '../../base/store-hashes.ts';
+import { Code } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import { alarmsIn } from '../core/alarms.ts';
 import type { MemberReport, MemberView } from '../core/observed.ts';
@@ -57,9 +58,14 @@ export class StoreComparison {
   }
 }
 
+/** Swallows Go etcd's answer to a call that it lacks. */
+function unknownCall(error: unknown): undefined {
+  if ((error as { readonly code?: unknown }).code !== Code.unimplemented) throw error;
+}
+
 type Reported = Extract<MemberView, { kind: 'reported' }>;
 
-/** Returns verdicts by member id; empty unless a quorum of all voters has the same store. */
+/** Returns verdicts by member id; empty unless `tally` finds a majority. */
 async function compare(
   members: readonly Asked[],
   voters: readonly Reported[],
@@ -73,8 +79,14 @@ async function compare(
   const answers = await Promise.all(
     voters.map(async ({ memberName, report }) => {
       const client = members.find((one) => one.memberName === memberName)?.client;
-      const answer = await readHash(client, revision, report.dbSize)?.catch(() => undefined);
-      return answer === undefined ? [] : { ...storeHashOf(answer, revision), id: report.memberId };
+      try {
+        const answer = await readHash(client, revision, report.dbSize);
+        if (client === undefined || answer === undefined) return [];
+        const isCopy = isCopyIn(await client.read(methods.Data.Origin, {}).catch(unknownCall));
+        return { ...storeHashOf(answer, revision), isCopy, id: report.memberId };
+      } catch {
+        return [];
+      }
     }),
   );
   const { majority, differing } = tally(answers.flat(), size);

@@ -568,6 +568,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'source', jsonName: 'source', number: 4, type: 'string', repeated: false },
     { name: 'revision', jsonName: 'revision', number: 5, type: 'int64', repeated: false },
     { name: 'bumped_revision', jsonName: 'bumpedRevision', number: 6, type: 'int64', repeated: false },
+    { name: 'store_kind', jsonName: 'storeKind', number: 7, type: 'string', repeated: false },
   ],
   'etcdts.v1.AccessRequest': [
     { name: 'status_only', jsonName: 'statusOnly', number: 1, type: 'bool', repeated: false },

@@ -1040,6 +1040,8 @@ export interface OriginResponse {
   readonly revision: number;
   /** The revision after the bump of a restore or a recovery; 0 without one. */
   readonly bumpedRevision: number;
+  /** copy, if the store came from a snapshot and no comparison has found all voters equal since; otherwise original. Empty before 0.10. */
+  readonly storeKind: string;
 }
 export type OriginResponseInit = {
   readonly header?: ResponseHeaderInit | undefined;
@@ -1048,6 +1050,7 @@ export type OriginResponseInit = {
   readonly source?: string | undefined;
   readonly revision?: number | undefined;
   readonly bumpedRevision?: number | undefined;
+  readonly storeKind?: string | undefined;
 };
 
 export function encodeOriginResponse(m: OriginResponseInit): Uint8Array {
@@ -1065,6 +1068,7 @@ function newOriginResponse(): Draft<OriginResponse> {
     source: '',
     revision: 0,
     bumpedRevision: 0,
+    storeKind: '',
   };
 }
 
@@ -1099,6 +1103,10 @@ export function readOriginResponse(r: Reader, into: OriginResponse | undefined):
         m.bumpedRevision = r.int64Clamped();
         break;
       }
+      case 58: {
+        m.storeKind = r.string();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -1107,6 +1115,9 @@ export function readOriginResponse(r: Reader, into: OriginResponse | undefined):
 }
 
 export function writeOriginResponse(w: Writer, m: OriginResponseInit): void {
+  if (m.storeKind !== undefined && m.storeKind !== '') {
+    w.string(m.storeKind); w.byte(58);
+  }
   if (m.bumpedRevision !== undefined && m.bumpedRevision !== 0) {
     w.int(m.bumpedRevision); w.byte(48);
   }

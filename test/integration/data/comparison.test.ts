@@ -3,13 +3,17 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import type { BackupMetadata } from '../../../src/backup/destination/metadata.ts';
+import { emptyBytes } from '../../../src/base/bytes.ts';
 import { maybeParseBackupReport } from '../../../src/base/reports/backup-report.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
+import { decodeOriginResponse } from '../../../src/proto/generated/etcdtspb.ts';
+import type { EtcdClient } from '../../support/etcd-client.ts';
 import { MemberProcess } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
 import { missingRelease, releasedProgram } from '../../support/processes/released.ts';
-import { changeStoredBytes } from '../../support/storage/damage.ts';
 import { DbWorld } from '../../support/storage/db-fixture.ts';
+import { miswrite } from '../../support/storage/miswrite.ts';
 import { until } from '../../support/until.ts';
 import { patience, restoreFlags } from '../backup/backup-commands.ts';
 
@@ -20,6 +24,11 @@ const comparing = (time: string) => ({
   flags: ['--compact-hash-check-time=200ms'],
 });
 const often = comparing('200ms');
+const shortLog = {
+  ...often,
+  flags: [...often.flags, '--snapshot-count=100', '--snapshot-catchup-entries=2'],
+};
+const noMajority = /CORRUPT is not raised: no majority agrees/;
 const equalWords = 'the stores of all members are equal';
 
 async function fill(cluster: ProcessCluster): Promise<void> {
@@ -27,14 +36,29 @@ async function fill(cluster: ProcessCluster): Promise<void> {
   for (let i = 0; i < 10; i += 1) await client.put(`key${i}`, `what-was-stored-${i}`);
 }
 
-/** Changes one byte of a member's store, and returns its id. */
+/** Changes one byte of a member's store where no checksum shows it, and returns its id. */
 async function damage(cluster: ProcessCluster, member: MemberProcess): Promise<bigint> {
   await until('it has all keys', () => cluster.client(member).get('key9'));
   const { header } = await cluster.client(member).status();
   await member.stop();
-  changeStoredBytes(member, 'what-was-stored-7', 'what-was-sTored-7');
+  await miswrite(member, 'what-was-stored-7', 'what-was-sTored-7');
   await cluster.restart(member);
   return header?.memberId ?? 0n;
+}
+
+/** Has a stopped member load the leader's snapshot. */
+async function restartFromSnapshot(cluster: ProcessCluster, member: MemberProcess): Promise<void> {
+  const client = cluster.client(await cluster.leader());
+  // The leader cuts its log in steps of a thousand entries.
+  for (let round = 0; round < 12; round += 1) {
+    await Promise.all(Array.from({ length: 100 }, (_, i) => client.put(`key-${i}`, `${round}`)));
+  }
+  await cluster.restart(member);
+  await member.logs(/applied snapshot/);
+}
+
+async function storeKindOf(client: EtcdClient): Promise<string> {
+  return (await client.call(methods.Data.Origin.path, emptyBytes, decodeOriginResponse)).storeKind;
 }
 
 async function alarms(cluster: ProcessCluster): Promise<string> {
@@ -88,32 +112,36 @@ test('beside Go etcd, as in a takeover, damage shows only in the metrics', { ski
       await cluster.etcdctl('compaction', '12');
       await assertQuiet(cluster);
       await fill(cluster);
-      const id = await damage(cluster, cluster.member(1));
+      await damage(cluster, cluster.member(1));
       await cluster.lead(leader);
-      await until('the metric', async () => (await differing(leader)).join() === id.toString(16));
+      // Go etcd may be a copy, so no majority tells which member is wrong.
+      await until('the metric', async () => (await differing(leader)).length === 3);
       await until('the reason', () => leader.logText().includes('not raised: a member is Go etcd'));
       assert.equal(await alarms(cluster), '');
     },
   );
 });
 
-test('members of 0.8.0 are compared like ours', { skip: skip || missingRelease() }, async (t) => {
+test('members of earlier releases are compared, and make no majority', {
+  skip: skip || missingRelease(),
+}, async (t) => {
   await withCluster(t, { size: 3, ...often }, async (cluster) => {
-    await fill(cluster);
-    for (const at of [1, 2]) {
-      const member = cluster.member(at);
-      await member.stop();
-      cluster.members[at] = new MemberProcess({
-        ...member.config,
-        launcher: releasedProgram('0.8.0'),
-      });
+    const restartAs = async (at: number, launcher?: string): Promise<void> => {
+      await cluster.member(at).stop();
+      cluster.members[at] = new MemberProcess({ ...cluster.member(at).config, launcher });
       await cluster.restart(cluster.member(at));
-    }
+    };
+    await fill(cluster);
+    await restartAs(1, releasedProgram('0.9.0'));
+    await restartAs(2, releasedProgram('0.8.0'));
     await cluster.lead(cluster.member(0));
+    await cluster.etcdctl('user', 'add', 'ann:word');
     await cluster.etcdctl('compaction', '5');
     await assertQuiet(cluster);
     const id = await damage(cluster, cluster.member(2));
     await cluster.lead(cluster.member(0));
+    await cluster.member(0).logs(noMajority);
+    await restartAs(1);
     const raised = await until('an alarm', async () => (await alarms(cluster)) || undefined);
     assert.equal(raised, `memberID:${id} alarm:CORRUPT`);
   });
@@ -122,8 +150,7 @@ test('members of 0.8.0 are compared like ours', { skip: skip || missingRelease()
 test('a restore, a snapshot for a member that lags, and an emptied store raise nothing', {
   skip,
 }, async (t) => {
-  const flags = [...often.flags, '--snapshot-count=100', '--snapshot-catchup-entries=2'];
-  await withCluster(t, { size: 3, ...often, flags }, async (cluster) => {
+  await withCluster(t, { size: 3, ...shortLog }, async (cluster) => {
     const world = new DbWorld(t);
     const place = `${world.folder}/backups/`;
     await fill(cluster);
@@ -155,13 +182,7 @@ test('a restore, a snapshot for a member that lags, and an emptied store raise n
 
     const lagging = cluster.member(2);
     await lagging.stop();
-    const client = cluster.client(await cluster.leader());
-    // The leader cuts its log in steps of a thousand entries.
-    for (let round = 0; round < 12; round += 1) {
-      await Promise.all(Array.from({ length: 100 }, (_, i) => client.put(`key${i}`, `${round}`)));
-    }
-    await cluster.restart(lagging);
-    await until('it has a snapshot', () => lagging.logText().includes('applied snapshot'));
+    await restartFromSnapshot(cluster, lagging);
     await assertQuiet(cluster);
 
     await cluster.etcdctl('del', '--prefix', 'key');
@@ -171,6 +192,81 @@ test('a restore, a snapshot for a member that lags, and an emptied store raise n
     await assertQuiet(cluster);
   });
 });
+
+test('a damaged leader and its copy do not outvote the member that is right', { skip }, (t) =>
+  withCluster(t, { size: 3, ...shortLog }, async (cluster) => {
+    const [source, copy] = [cluster.member(0), cluster.member(2)];
+    await fill(cluster);
+    await copy.stop();
+    await damage(cluster, source);
+    await cluster.lead(source);
+    await restartFromSnapshot(cluster, copy);
+    await until('the copy answers', () => cluster.client(copy).get('key7'));
+    await copy.stop();
+    await cluster.restart(copy);
+    // Each of the three leads, and must come to the same end.
+    for (const member of cluster.members) {
+      await cluster.lead(member);
+      await member.logs(/, a copy.*no majority agrees/);
+    }
+    const kinds = await Promise.all(cluster.members.map((one) => storeKindOf(cluster.client(one))));
+    assert.deepEqual([kinds, await alarms(cluster)], [['original', 'original', 'copy'], '']);
+  }),
+);
+
+for (const [name, options] of [
+  ['our comparison', shortLog],
+  ["only etcd's check", { flags: [...shortLog.flags, '--feature-gates=CompactHashCheck=true'] }],
+] as const) {
+  test(
+    `with ${name}, a copy counts once all voters were equal, also after a restart`,
+    { skip },
+    (t) =>
+      withCluster(t, { size: 3, ...options }, async (cluster) => {
+        const [leader, copy] = [cluster.member(0), cluster.member(2)];
+        await fill(cluster);
+        await copy.stop();
+        await cluster.lead(leader);
+        await restartFromSnapshot(cluster, copy);
+        await until(
+          'it is no copy',
+          async () => (await storeKindOf(cluster.client(copy))) === 'original',
+        );
+        await copy.stop();
+        await cluster.restart(copy);
+        const id = await damage(cluster, cluster.member(1));
+        // It fails if the alarm is there already.
+        await cluster.run('etcdctl', [`--endpoints=${leader.endpoint}`, 'compaction', '11']);
+        const raised = await until('an alarm', async () => (await alarms(cluster)) || undefined);
+        assert.equal(raised, `memberID:${id} alarm:CORRUPT`);
+      }),
+  );
+}
+
+test('changing users raise nothing, and a member with other users only the metric', { skip }, (t) =>
+  withCluster(t, { size: 3, ...often }, async (cluster) => {
+    const [leader, member] = [cluster.member(0), cluster.member(1)];
+    await cluster.lead(leader);
+    const comparisons = () => leader.logText().split(equalWords).length;
+    const before = comparisons();
+    for (let at = 0; comparisons() < before + 3; at += 1) {
+      assert.ok(at < 1_000, 'the members are compared while their roles change');
+      await cluster.etcdctl('role', 'add', `role-${at}`);
+    }
+    await cluster.etcdctl('role', 'add', 'reader');
+    await cluster.etcdctl('role', 'grant-permission', 'reader', 'read', 'what-may-be-read');
+    await assertQuiet(cluster);
+    const { header } = await cluster.client(member).status();
+    await member.stop();
+    await miswrite(member, 'what-may-be-read', 'what-may-be-reAd');
+    await cluster.restart(member);
+    await cluster.lead(leader);
+    await leader.logs(/CORRUPT is not raised: only their users or roles differ/);
+    const id = header?.memberId.toString(16);
+    await until('the metric', async () => (await differing(leader)).join() === id);
+    assert.equal(await alarms(cluster), '');
+  }),
+);
 
 type Listed = BackupMetadata & { readonly location: string };
 

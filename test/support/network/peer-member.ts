@@ -92,6 +92,7 @@ export async function startPeerMember(
       logTerm: () => 1,
       versionJson: () => '{"etcdserver":"3.7.0","etcdcluster":"3.7.0","storage":"3.7.0"}',
       hashKv: refuse,
+      users: () => ({ hash: 0, appliedIndex: 0, isCopy: false }),
       promoteMember: refuse,
       renewLease: refuse,
       leaseTimeToLive: refuse,

@@ -12,12 +12,21 @@ import { formatId } from '../../../proto/ids.ts';
 import type { Member } from '../../state/membership/member.ts';
 import type { HashKvAnswer } from '../../state/mvcc/store.ts';
 
+/** The hash of a member's users and roles, as they are after the entry at `appliedIndex`. */
+export type UsersHash = {
+  readonly hash: number;
+  readonly appliedIndex: number;
+  readonly isCopy: boolean;
+};
+
 /** Another member that has just answered. */
 export type ReachedPeer = {
   readonly id: bigint;
   readonly isGoEtcd: boolean;
   /** Revision 0 means the newest. */
   hash(revision: number, signal: AbortSignal): Promise<StoreHash>;
+  /** Undefined if the member is older than 0.10, or Go etcd. */
+  users(signal: AbortSignal): Promise<UsersHash | undefined>;
 };
 
 export type ComparisonParts = {
@@ -31,7 +40,8 @@ export type ComparisonParts = {
   readonly reachPeers: () => Promise<readonly ReachedPeer[]>;
   readonly store: () => { readonly currentRevision: number; readonly compactRevision: number };
   readonly storeBytes: () => number;
-  readonly hash: (revision: number, signal: AbortSignal) => Promise<HashKvAnswer>;
+  readonly hash: (revision: number, signal: AbortSignal) => Promise<HashKvAnswer & StoreHash>;
+  readonly users: () => UsersHash;
 };
 
 export type Comparison = {
@@ -41,6 +51,8 @@ export type Comparison = {
   readonly isComplete: boolean;
   /** The voters that differ from a majority; without a majority, all that were compared. */
   readonly differing: readonly bigint[];
+  /** The same for users and roles, which never raise CORRUPT. */
+  readonly differingInUsers: readonly bigint[];
   /** Why a difference must not raise CORRUPT; undefined if it may. */
   readonly doubt: string | undefined;
   /** For the log. */
@@ -48,18 +60,73 @@ export type Comparison = {
 };
 
 type VoterHash = StoreHash & { readonly id: bigint };
+type VoterUsers = UsersHash & { readonly id: bigint };
 type PeerHash = VoterHash & { readonly isGoEtcd: boolean };
 
-/** A follower that lacks the revision is asked this often, within the timeout of requests. */
+/** A follower that lacks the revision or entry is asked this often, within the timeout of requests. */
 const triesMax = 20;
+
+/** Compares the keys, and then the users. Unless both were compared, no earlier finding ends. */
+export async function compareStores(parts: ComparisonParts): Promise<Comparison> {
+  const peers = await parts.reachPeers();
+  const keys = await compareKeys(parts, peers);
+  const asked = peers.filter(({ id }) => keys.compared.includes(id));
+  const { answers, isSettled } = await askForUsers(parts, asked);
+  const voters = voterIdsOf(parts);
+  const hashes = answers.flatMap((one) =>
+    voters.includes(one.id) ? { ...one, hashRevision: 0, compactRevision: 0 } : [],
+  );
+  const { differing } = tally(hashes, voters.length);
+  const texts = hashes.map(({ id, hash }) => `${formatId(id)}: users ${hash}`);
+  return {
+    ...keys,
+    compared: isSettled ? keys.compared : [],
+    isComplete: keys.isComplete && isSettled,
+    differingInUsers: differing.map(({ id }) => id),
+    hashes: [keys.hashes, ...(differing.length > 0 ? texts : [])].join('; '),
+  };
+}
+
+/**
+ * Returns answers that must be equal: each is of an index at which this member had the users that
+ * it has now. So a change of the users, or a member that lags, shows no difference.
+ */
+async function askForUsers(
+  parts: ComparisonParts,
+  peers: readonly ReachedPeer[],
+): Promise<{ readonly answers: readonly VoterUsers[]; readonly isSettled: boolean }> {
+  const { memberId, clock, requestTimeoutMs, stopping } = parts;
+  const signal = AbortSignal.any([stopping, clock.timeout(requestTimeoutMs)]);
+  const given = new Map<bigint, UsersHash | undefined>();
+  const indexOf = (id: bigint): number => given.get(id)?.appliedIndex ?? -1;
+  const lacksUsers = (id: bigint): boolean => given.has(id) && given.get(id) === undefined;
+  // No earlier users can return, because the hash covers the auth revision.
+  let since = parts.users();
+  for (let tried = 1; ; tried += 1) {
+    const behind = peers.filter(({ id }) => !lacksUsers(id) && indexOf(id) < since.appliedIndex);
+    await Promise.allSettled(behind.map(async (one) => given.set(one.id, await one.users(signal))));
+    const own = parts.users();
+    if (own.hash !== since.hash) since = own;
+    const fits = (id: bigint) =>
+      indexOf(id) >= since.appliedIndex && indexOf(id) <= own.appliedIndex;
+    const isSettled = peers.every(({ id }) => fits(id) || lacksUsers(id));
+    if (isSettled || tried === triesMax || signal.aborted) {
+      const others = [...given].flatMap(([id, one]) => (one && fits(id) ? { ...one, id } : []));
+      return { answers: [{ ...own, id: memberId }, ...others], isSettled };
+    }
+    await clock.after(requestTimeoutMs / triesMax, stopping);
+  }
+}
 
 /**
  * Has all voters read their whole stores. They begin together, because each then keeps its view
  * however long it takes, while a later start could follow another compaction.
  */
-export async function compareStores(parts: ComparisonParts): Promise<Comparison> {
+async function compareKeys(
+  parts: ComparisonParts,
+  peers: readonly ReachedPeer[],
+): Promise<Comparison> {
   const { memberId, clock, log, stopping } = parts;
-  const peers = await parts.reachPeers();
   if (votersAmong(parts, peers).length === 0) return judge(parts, peers, []);
   const { currentRevision, compactRevision } = parts.store();
   const revision = revisionToHash(currentRevision, compactRevision);
@@ -141,19 +208,21 @@ function judge(
   const hashes = answers.filter(({ id }) => voters.includes(id));
   const { compared, majority, differing } = tally(hashes, voters.length);
   const doubtOf = (): string | undefined => {
-    if (majority.length === 0) return 'no majority agrees';
-    if (differing.length > 1) return 'more than one member differs';
     if (peers.some(({ isGoEtcd }) => isGoEtcd)) return 'a member is Go etcd';
+    if (majority.length === 0) return 'no majority agrees, without those that may be copies';
+    if (differing.length > 1) return 'more than one member differs';
     const known = [parts.memberId, ...peers.map(({ id }) => id)];
     const areAllKnown = parts.members().every(({ id }) => known.includes(id));
     return areAllKnown ? undefined : 'a member does not answer, and may be Go etcd';
   };
-  const textOf = ({ id, hash, hashRevision, compactRevision }: VoterHash): string =>
-    `${formatId(id)}: ${hash} at revision ${hashRevision}, compacted at ${compactRevision}`;
+  const textOf = ({ id, hash, hashRevision, compactRevision, isCopy }: VoterHash): string =>
+    `${formatId(id)}: ${hash} at revision ${hashRevision}, compacted at ${compactRevision}` +
+    (isCopy === false ? '' : isCopy ? ', a copy' : ', perhaps a copy');
   return {
     compared: compared.map(({ id }) => id),
     isComplete: compared.length === voters.length,
     differing: differing.map(({ id }) => id),
+    differingInUsers: [],
     doubt: doubtOf(),
     hashes: hashes.map(textOf).join('; '),
   };

@@ -2,6 +2,7 @@ import type { StoreHash } from '../../../base/store-hashes.ts';
 import { formatId } from '../../../proto/ids.ts';
 import type { ComparisonSettings } from '../../config/config.ts';
 import type { ComparisonRecord } from '../../storage/data-dir/comparison-record.ts';
+import type { CopiedStore } from '../../storage/data-dir/copied-store.ts';
 import {
   type Comparison,
   type ComparisonParts,
@@ -15,6 +16,8 @@ export type ComparisonMonitorParts = ComparisonParts & {
   readonly isLeader: () => boolean;
   readonly lastCompaction: () => StoreHash | undefined;
   readonly hasAlarm: () => boolean;
+  readonly isLoading: () => boolean;
+  readonly copied: Pick<CopiedStore, 'index' | 'foundEqual'>;
   readonly raiseAlarm: (member: bigint) => void;
   readonly readRecord: () => Promise<ComparisonRecord>;
   readonly writeRecord: (record: ComparisonRecord) => Promise<void>;
@@ -29,7 +32,8 @@ const compactionTriesMax = 3;
  * beyond doubt. Any other lasting difference goes to the log and the metrics.
  *
  * The leader compares. Each member goes by its own record, so a new leader may compare early, but
- * neither an election nor a restart postpones a comparison.
+ * neither an election nor a restart postpones a comparison. A member whose store is a copy compares
+ * too, until it has found all voters equal: only then does it count towards a majority.
  */
 export class ComparisonMonitor {
   record: ComparisonRecord = { equalAtMs: 0, differing: [] };
@@ -39,6 +43,8 @@ export class ComparisonMonitor {
   #isSuspicious = false;
   /** Hashing is costly, so a comparison that settles nothing is repeated ever more rarely. */
   #retry = { atMs: 0, waitMs: 0 };
+  /** The last copy that this member has compared. A new one does not wait for `#retry`. */
+  #copyIndex: number | undefined;
 
   constructor(parts: ComparisonMonitorParts) {
     this.#parts = parts;
@@ -59,7 +65,7 @@ export class ComparisonMonitor {
   }
 
   async #check(): Promise<void> {
-    const { clock, settings, isLeader, hasAlarm } = this.#parts;
+    const { memberId, clock, settings, copied, isLeader, isLoading, hasAlarm } = this.#parts;
     const voters = voterIdsOf(this.#parts);
     if (this.record.differing.some((id) => !voters.includes(id))) {
       this.#retry = { atMs: 0, waitMs: 0 };
@@ -67,18 +73,23 @@ export class ComparisonMonitor {
     }
     // A former leader follows up what it has found, because no other member knows of it.
     const hasFinding = this.record.differing.length > 0;
-    if (!(isLeader() || hasFinding) || voters.length < 2 || hasAlarm()) return;
+    const copyIndex = voters.includes(memberId) ? copied.index : undefined;
+    const isOwnDuty = hasFinding || copyIndex !== undefined;
+    if (!(isLeader() || isOwnDuty) || voters.length < 2 || hasAlarm() || isLoading()) return;
+    if (copyIndex !== this.#copyIndex) this.#retry = { atMs: 0, waitMs: 0 };
+    this.#copyIndex = copyIndex;
     if (settings.followsCompactions && isLeader()) await this.#checkCompaction();
     // A record from the future is that of a clock that was wrong.
     const ageMs = clock.wallMs() - this.record.equalAtMs;
     const isOld = this.record.equalAtMs === 0 || ageMs >= settings.intervalMs || ageMs < 0;
-    const isDue = hasFinding || this.#isSuspicious || (settings.isPeriodic && isOld);
+    const isDue = isOwnDuty || this.#isSuspicious || (settings.isPeriodic && isOld);
     if (!isDue || clock.monotonicMs() < this.#retry.atMs) return;
     const areEqual = await this.#checkStores();
     const longerMs = Math.min(2 * this.#retry.waitMs || settings.checkMs, settings.intervalMs);
     const waitMs = areEqual && !this.#isSuspicious ? 0 : longerMs;
     this.#retry = { atMs: clock.monotonicMs() + waitMs, waitMs };
     if (areEqual) this.#isSuspicious = false;
+    if (areEqual && copyIndex !== undefined) await copied.foundEqual(copyIndex);
   }
 
   /**
@@ -111,30 +122,35 @@ export class ComparisonMonitor {
     const beganMs = clock.wallMs();
     const first = await compareStores(this.#parts);
     let last = first;
-    if (first.differing.length > 0) {
+    if (allDiffering(first).length > 0) {
       log.warn('the stores of the members differ; comparing them again', fieldsOf(first));
       await clock.after(requestTimeoutMs, stopping);
       last = await compareStores(this.#parts);
     }
     stopping.throwIfAborted();
-    const areEqual = last.isComplete && last.differing.length === 0;
-    const twice = last.differing.filter((id) => first.differing.includes(id));
+    const areEqual = last.isComplete && allDiffering(last).length === 0;
+    const inKeys = last.differing.filter((id) => first.differing.includes(id));
+    const inUsers = last.differingInUsers.filter((id) => first.differingInUsers.includes(id));
     const unrefuted = this.record.differing.filter(
-      (id) => last.differing.includes(id) || !last.compared.includes(id),
+      (id) => allDiffering(last).includes(id) || !last.compared.includes(id),
     );
-    if (twice.length > 0) this.#report(last, first.doubt ?? last.doubt);
+    if (inKeys.length > 0) this.#report(last, first.doubt ?? last.doubt);
+    else if (inUsers.length > 0) this.#report(last, 'only their users or roles differ');
     else if (areEqual) log.info('the stores of all members are equal', { hashes: last.hashes });
     else log.info('could not compare all members; trying again later', { hashes: last.hashes });
     await this.#keep({
       equalAtMs: areEqual ? beganMs : this.record.equalAtMs,
-      differing: [...new Set([...unrefuted, ...twice])],
+      differing: [...new Set([...unrefuted, ...inKeys, ...inUsers])],
     });
     return areEqual;
   }
 
   #report(found: Comparison, doubt: string | undefined): void {
     const { log, raiseAlarm } = this.#parts;
-    const fields = { ...fieldsOf(found), next: 'replace the member: see docs/damaged-data.md' };
+    const fields = {
+      ...fieldsOf(found),
+      next: 'replace the wrong member: see docs/damaged-data.md',
+    };
     if (doubt !== undefined) {
       log.error(`the stores of the members differ; CORRUPT is not raised: ${doubt}`, fields);
       return;
@@ -156,6 +172,10 @@ function idsText(ids: readonly bigint[]): string {
   return ids.map(formatId).sort().join(', ');
 }
 
-function fieldsOf({ differing, hashes }: Comparison) {
-  return { 'differing-member-ids': idsText(differing), hashes };
+function allDiffering({ differing, differingInUsers }: Comparison): readonly bigint[] {
+  return [...new Set([...differing, ...differingInUsers])];
+}
+
+function fieldsOf(found: Comparison) {
+  return { 'differing-member-ids': idsText(allDiffering(found)), hashes: found.hashes };
 }

@@ -28,6 +28,7 @@ type World = {
   /** This member's answers in order. The last one repeats. */
   own: HashKvAnswer[];
   compactions: HashKvResult[];
+  isCopy: boolean;
   peers: (revision: number) => PeerHash[];
 };
 
@@ -50,6 +51,7 @@ function setUp(world: Partial<World>) {
       assert.ok(next !== undefined);
       return next;
     },
+    isCopy: () => world.isCopy ?? false,
     compactionHashes: () => world.compactions ?? [],
     peerHashes: async (revision) => {
       asked.push(revision);
@@ -184,6 +186,24 @@ for (const [name, hashes, alarms] of [
     assert.deepEqual(raised, alarms);
   });
 }
+
+test('a copy makes no quorum, whether it leads or follows', async () => {
+  for (const [copy, alarms] of [
+    [self, [0n]],
+    [2n, [0n]],
+    [3n, [3n]],
+  ] as const) {
+    const answer = (id: bigint, hash: number) =>
+      ({ ...answerOf(hash, { compactRevision: 1 }), isCopy: id === copy }) as HashKvAnswer;
+    const { checker, raised } = setUp({
+      compactions: [compaction(7, 10)],
+      isCopy: copy === self,
+      peers: () => [peer(2n, answer(2n, 7)), peer(3n, answer(3n, 8))],
+    });
+    await checker.compactHashCheck();
+    assert.deepEqual(raised, alarms);
+  }
+});
 
 test('an unreachable member counts towards the quorum size but is not blamed', async () => {
   const { checker, raised } = setUp({

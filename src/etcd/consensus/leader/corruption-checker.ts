@@ -1,5 +1,6 @@
 import type { Log } from '../../../base/log.ts';
 import { exitError } from '../../../base/reports/exit-reason.ts';
+import type { StoreHash } from '../../../base/store-hashes.ts';
 import { EtcdError } from '../../../proto/errors.ts';
 import { formatId } from '../../../proto/ids.ts';
 import type { HashKvAnswer, HashKvResult } from '../../state/mvcc/store.ts';
@@ -8,7 +9,7 @@ import type { HashKvAnswer, HashKvResult } from '../../state/mvcc/store.ts';
 export type PeerHash = {
   readonly id: bigint;
   readonly urls: readonly string[];
-  readonly answer: HashKvAnswer | undefined;
+  readonly answer: (HashKvAnswer & StoreHash) | undefined;
   readonly error: unknown;
 };
 
@@ -17,6 +18,8 @@ type CorruptionCheckerOptions = {
   readonly log: Log;
   /** This member's hash at a revision; 0 means the current one. */
   readonly hash: (revision: number) => Promise<HashKvAnswer>;
+  /** See `StoreHash`. */
+  readonly isCopy: () => boolean;
   /** The hashes of this member's latest compactions. */
   readonly compactionHashes: () => readonly HashKvResult[];
   /** The hashes of all other members, learners included. */
@@ -199,7 +202,7 @@ export class CorruptionChecker {
       else alike.push(id);
     }
     if (byHash.size === 1) return this.#noteConsistent(own, compared, peers.length);
-    this.#raiseForMinority(own, byHash, peers.length + 1);
+    this.#raiseForMinority(own, byHash, peers);
     return true;
   }
 
@@ -223,15 +226,20 @@ export class CorruptionChecker {
     return true;
   }
 
-  /** Members can be blamed only if a quorum agrees, whether or not it includes the leader. */
+  /**
+   * Members can be blamed only if a quorum agrees, whether or not it includes the leader. A copy
+   * does not count. A member that cannot tell does, as in its own check: this only names a member.
+   */
   #raiseForMinority(
     own: HashKvResult,
     byHash: ReadonlyMap<number, readonly bigint[]>,
-    members: number,
+    peers: readonly PeerHash[],
   ): void {
-    const { log, memberId, raiseAlarm } = this.#options;
-    const quorum = Math.floor(members / 2) + 1;
-    const right = [...byHash.values()].find((ids) => ids.length >= quorum);
+    const { log, memberId, isCopy, raiseAlarm } = this.#options;
+    const quorum = Math.floor((peers.length + 1) / 2) + 1;
+    const counts = (id: bigint): boolean =>
+      !(id === memberId ? isCopy() : peers.find((one) => one.id === id)?.answer?.isCopy);
+    const right = [...byHash.values()].find((ids) => ids.filter(counts).length >= quorum);
     const leader = {
       'leader-id': formatId(memberId),
       'leader-revision': own.hashRevision,

@@ -63,10 +63,7 @@ export async function serveHashKv(
   context: PeerEndpointContext,
 ): Promise<void> {
   if (request.method !== 'GET') return sendMethodNotAllowed(response, 'GET');
-  const clusterId = header(request.headers, 'x-etcd-cluster-id');
-  if (clusterId !== '' && clusterId !== formatId(context.identity.clusterId)) {
-    return sendError(response, 412, 'cluster ID mismatch');
-  }
+  if (isForOtherCluster(request, context)) return sendError(response, 412, 'cluster ID mismatch');
   let body: Uint8Array;
   try {
     body = await readBody(request, limits.peerSmallRequestBytesMax);
@@ -84,7 +81,24 @@ export async function serveHashKv(
     return sendError(response, 400, unprefixedMessage(error));
   }
   setClusterId(response, context);
+  if (hashed.isCopy !== undefined) response.setHeader('X-Store-Is-Copy', String(hashed.isCopy));
   sendResponse(response, 200, 'application/json', hashKvJson(hashed));
+}
+
+/** GET /members/users, our extension: the hash by which members compare their users and roles. */
+export function serveUsers(
+  request: IncomingMessage,
+  response: ServerResponse,
+  context: PeerEndpointContext,
+): void {
+  if (request.method !== 'GET') return sendMethodNotAllowed(response, 'GET');
+  if (isForOtherCluster(request, context)) return sendError(response, 412, 'cluster ID mismatch');
+  sendResponse(response, 200, 'application/json', JSON.stringify(context.handlers.users()));
+}
+
+function isForOtherCluster(request: IncomingMessage, context: PeerEndpointContext): boolean {
+  const clusterId = header(request.headers, 'x-etcd-cluster-id');
+  return clusterId !== '' && clusterId !== formatId(context.identity.clusterId);
 }
 
 /** Serializes members as Go does: sorted by id, with numeric ids and without empty fields. */

@@ -16,6 +16,7 @@ import { limits } from '../../config/limits.ts';
 import { type EtcdVersion, maybeParseVersion } from '../../state/membership/etcd-version.ts';
 import type { Member } from '../../state/membership/member.ts';
 import { strings } from '../../state/membership/member-json.ts';
+import type { UsersHash } from '../leader/compare-members.ts';
 import { readBody } from './http-responses.ts';
 import { type PeerDialer, plaintextDialer } from './peer-dialer.ts';
 import { header } from './peer-headers.ts';
@@ -197,6 +198,7 @@ export async function fetchHashKv(
   if (answer.status === 412) throw new EtcdError('ClusterIDMismatch');
   if (answer.status !== 200) throw unexpected('HashKV', url, answer);
   const json = parseBigJson(words) as Readonly<Record<string, unknown>>;
+  const isCopy = header(answer.headers, 'x-store-is-copy');
   const inHeader = (json['header'] ?? {}) as Readonly<Record<string, unknown>>;
   return {
     revision: count(inHeader['revision']),
@@ -204,7 +206,24 @@ export async function fetchHashKv(
     compactRevision: count(json['compact_revision']),
     hashRevision: count(json['hash_revision']),
     ...('compaction_hash' in json && { compactionHash: count(json['compaction_hash']) }),
+    ...(isCopy !== '' && { isCopy: isCopy !== 'false' }),
   };
+}
+
+/** Undefined for Go etcd and releases before 0.10, which lack the path. */
+export async function fetchUsersHash(
+  url: string,
+  clusterId: bigint,
+  signal: AbortSignal,
+  dialer: PeerDialer = plaintextDialer,
+): Promise<UsersHash | undefined> {
+  const extra = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
+  const answer = await exchange(dialer, 'GET', url, '/members/users', signal, undefined, extra);
+  if (answer.status === 404) return undefined;
+  if (answer.status !== 200) throw unexpected('users', url, answer);
+  const json = parseBigJson(utf8Text(answer.body)) as Readonly<Record<string, unknown>>;
+  const isCopy = json['isCopy'] !== false;
+  return { hash: count(json['hash']), appliedIndex: count(json['appliedIndex']), isCopy };
 }
 
 type Answer = {

@@ -7,7 +7,7 @@ import { socketAddresses } from '../../transport/socket-addresses.ts';
 import type { Endpoint, PeerEndpointContext } from './endpoint.ts';
 import { sendError, sendMethodNotAllowed, sendNotFound, sendResponse } from './http-responses.ts';
 import { serveLeaseRenewal, serveLeaseTimeToLive } from './lease-endpoints.ts';
-import { serveHashKv, serveMembers, servePromotion } from './member-endpoints.ts';
+import { serveHashKv, serveMembers, servePromotion, serveUsers } from './member-endpoints.ts';
 import { serveMessage, serveSnapshot, serveStream } from './raft-endpoints.ts';
 
 const promotePrefix = '/members/promote/';
@@ -19,6 +19,7 @@ const endpoints: ReadonlyMap<string, Endpoint> = new Map<string, Endpoint>([
   ['/raft/probing', serveProbe],
   ['/members', serveMembers],
   ['/members/hashkv', serveHashKv],
+  ['/members/users', serveUsers],
   ['/version', serveVersion],
   ['/downgrade/enabled', serveDowngradeEnabled],
   ['/serving', serveServing],

@@ -5,7 +5,7 @@ import { formatId } from '../../../proto/ids.ts';
 import type { Member } from '../../state/membership/member.ts';
 import type { ReachedPeer } from '../leader/compare-members.ts';
 import type { PeerHash } from '../leader/corruption-checker.ts';
-import { fetchHashKv, fetchMembers } from './peer-client.ts';
+import { fetchHashKv, fetchMembers, fetchUsersHash } from './peer-client.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 
 type PeerHashesOptions = {
@@ -46,7 +46,8 @@ export async function reachPeers(options: PeerHashesOptions): Promise<readonly R
         const answer = await fetchHashKv(url, revision, clusterId, until, dialer);
         return storeHashOf({ ...answer, header: answer }, revision);
       };
-      return [{ id, isGoEtcd: listed.from === undefined, hash }];
+      const users = (until: AbortSignal) => fetchUsersHash(url, clusterId, until, dialer);
+      return [{ id, isGoEtcd: listed.from === undefined, hash, users }];
     }
     return [];
   };

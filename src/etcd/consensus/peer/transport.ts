@@ -3,6 +3,7 @@ import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import { limits } from '../../config/limits.ts';
 import type { Member } from '../../state/membership/member.ts';
 import type { SnapshotDatabase } from '../../state/state-readers.ts';
+import type { UsersHash } from '../leader/compare-members.ts';
 
 /**
  * The transport between members. Delivery is best effort: raft tolerates lost, repeated and
@@ -48,6 +49,7 @@ export interface PeerHandlers {
   versionJson(): string;
   /** The signal aborts when the peer stops waiting. */
   hashKv(revision: number, signal: AbortSignal): Promise<PeerHashKv>;
+  users(): UsersHash;
   /** `token` belongs to the client whose request was forwarded. */
   promoteMember(id: bigint, token: string | undefined): Promise<readonly Member[]>;
   /** Renews a lease and returns its TTL in seconds. First waits for committed entries to apply. */
@@ -72,6 +74,8 @@ export type PeerHashKv = {
   readonly hashRevision: number;
   /** Our extension, for a revision without live keys: the hash of a compaction there. */
   readonly compactionHash?: number;
+  /** Our extension: see `StoreHash`. */
+  readonly isCopy?: boolean;
 };
 
 /** This member's identity as sent to every peer. Fixed for the life of the transport. */

@@ -12,6 +12,7 @@ import type { Disk, DiskLock } from '../file-system/disk.ts';
  *   <data-dir>/member/state/%016x+outline/     a received database, until its keys are loaded
  *   <data-dir>/member/origin                   how the data began: see origin.ts
  *   <data-dir>/member/comparison               the last comparison: see comparison-record.ts
+ *   <data-dir>/member/compared-state           the state that was found equal: see copied-store.ts
  *   <data-dir>/member/max-learners             that flag's value, if it ever differed from 1
  *
  *   <data-dir>/member/snap/db                  Go etcd's database, before a conversion

@@ -14,7 +14,7 @@ import { Wal } from '../wal/wal.ts';
 import type { DataDir } from './data-dir.ts';
 
 /** proto/etcdtspb/origin.proto explains the fields. */
-export type Origin = Omit<OriginResponse, 'header'>;
+export type Origin = Omit<OriginResponse, 'header' | 'storeKind'>;
 
 const fileName = 'origin';
 export const noOrigin: Origin = {
