@@ -21,8 +21,10 @@ const tls = 'tls: { client: { clientCertAuth: true } }';
 for (const [release, kind, spec] of [
   [lastRelease, 'no protection', []],
   [lastRelease, 'auth and client TLS', [auth, tls]],
+  ['0.8.0', 'no protection', []],
   ['0.8.0', 'auth', [auth]],
   ['0.8.0', 'client TLS', [tls]],
+  ['0.8.0', 'auth and client TLS', [auth, tls]],
 ] as const) {
   const name = `a cluster of ${release} with ${kind} is upgraded, and loses no write and no client`;
   test(name, { skip, timeout: 600_000 }, async (t) => {
@@ -80,9 +82,9 @@ async function upgrade(
   };
   const warns = ({ status }: LocalState) =>
     status?.warningDetails?.some(({ reason }) => reason === 'PeerPortOpen') === true;
-  const isProtected = spec.length > 0;
-  // 0.8.0 left the peer ports of a protected cluster open.
-  const wasOpen = !isProtected || release === '0.8.0';
+  // Since 0.9.0, every new cluster has peer TLS.
+  const wasOpen = release === '0.8.0';
+  const isProtected = spec.length > 0 || !wasOpen;
   await everyClientWrites();
 
   await up.stop();
