@@ -3613,8 +3613,9 @@ spec:
                   properties:
                     keepDamagedVolumeFor:
                       type: string
-                      description: "How long the claim of a member that was replaced for damaged data or repeated crashes
-                        is kept: 24h by default, 0s to delete it at once."
+                      description: "How long the volume of a member that was replaced for a differing hash, repeated
+                        crashes or a dead node is kept: 24h by default, 0s to delete it at once. A
+                        volume in which its member has found damage is kept until you delete it."
                       maxLength: 32
                       pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                     quorumLoss:
@@ -4453,6 +4454,7 @@ spec:
                           - EtcdStoreOutgrowsVolume
                           - EtcdQuotaAlmostFull
                           - EtcdQuotaExceeded
+                          - EtcdStoreDamaged
                           - EtcdPrefixNearlyFull
                           - EtcdPrefixRefused
                           - EtcdMembersDiffer
@@ -5751,6 +5753,21 @@ spec:
                         isAccepted:
                           type: boolean
                           description: Whether the possible loss was acknowledged.
+                damagedStores:
+                  type: array
+                  description: The stores in which members have found damage, until they pass a check or are deleted.
+                  items:
+                    type: object
+                    properties:
+                      member:
+                        type: string
+                        description: The member that has, or had, the store.
+                      finding:
+                        type: string
+                        description: What the member has found, in its own words.
+                      keptVolume:
+                        type: string
+                        description: The volume with that store, once the member has been replaced.
                 takeover:
                   type: object
                   description: The plan and the progress of spec.bootstrap.adopt.

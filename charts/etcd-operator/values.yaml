@@ -90,7 +90,7 @@ metrics:
     enabled: false
     interval: 30s
     labels: {}
-  # Alerts for failed or outdated backups. Prometheus must scrape the operator, as serviceMonitor does.
+  # Alerts for failed or outdated backups, and damaged stores. Prometheus must scrape the operator, as serviceMonitor does.
   prometheusRule:
     enabled: false
     labels: {}

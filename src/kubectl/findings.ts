@@ -143,7 +143,9 @@ function memberFindings(
   const isSurvivor = status.phase === 'QuorumLost' && state === 'Unready' && cause === undefined;
   // The table of members shows a lost volume, and no look at the pod brings it back.
   const isGone = state === 'Lost' && cause === 'Volume';
-  if (reason && !hasRemedy && !isSurvivor && !isGone && !isJoining(cluster, name)) {
+  // The condition StorageHealthy has its finding.
+  const isDamaged = state === 'Unready' && cause === 'Data';
+  if (reason && !hasRemedy && !isSurvivor && !isGone && !isDamaged && !isJoining(cluster, name)) {
     // This warning adds what becomes of the member.
     const stranded = status.warningDetails?.find(
       (one) => one.reason === 'MemberStranded' && one.member === name,

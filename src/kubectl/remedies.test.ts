@@ -182,3 +182,29 @@ test('warnings are judged by their reasons, and their commands get the context',
   assert.match(screen, /- member main-0: alarm NOSPACE/);
   assert.match(screen, /- To go back: kubectl etcd restore --context\S* ?lab .*\n +Why: it began/);
 });
+
+test('a damaged member is named with its finding, and later its kept volume', async () => {
+  const { world, wait } = await formed();
+  world.findings.strike(...world.members.slice(1, 2));
+  await wait(1);
+  assert.equal((await attention(world)).split('a record of main-1 is damaged').length, 2);
+  await wait(15);
+  assert.match(
+    await attention(world),
+    /kubectl delete pvc -n db data-main-1\n.*a record of main-1 is damaged/,
+  );
+});
+
+test('members that are all damaged are shown with the steps of a salvage, and none may lead', async () => {
+  const { world, wait } = await formed();
+  world.findings.strike(...world.members);
+  await wait(1);
+  const text = await attention(world, ' --context lab');
+  assert.match(text, /step 3: .*kubectl exec --context=lab .* db surgery rebuild-derived/);
+  for (const { name } of world.members)
+    assert.equal(text.split(`a record of ${name} is damaged`).length, 2, text);
+  assert.match(
+    await plugin(world, 'move-leader main main-1'),
+    /main-1 cannot lead: its store is damaged/,
+  );
+});

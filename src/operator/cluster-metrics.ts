@@ -27,6 +27,12 @@ export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string
     'user',
     'address',
   );
+  const damaged = gauge(
+    'damagedStore',
+    '1 for each entry of status.damagedStores.',
+    'member',
+    'finding',
+  );
   const due = gauge('backupDue', 'When the next good backup is late.');
   const expiry = gauge('certificateExpiry', 'When the certificate that is overdue first expires.');
   const overdue = gauge('certificateOverdue', 'When the renewal of a certificate becomes overdue.');
@@ -38,7 +44,9 @@ export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string
     for (const { reason } of warningDetails) warning.set({ namespace, name, reason }, 1);
     for (const { reason, user = '', address } of clientsAtRisk)
       client.set({ namespace, name, reason, user, address }, 1);
-    const { monitoring } = cluster.status ?? {};
+    const { monitoring, damagedStores = [] } = cluster.status ?? {};
+    for (const { member, finding } of damagedStores)
+      damaged.set({ namespace, name, member, finding: withoutNames(finding) }, 1);
     const setTime = (metric: Gauge, time: string | undefined): void => {
       if (time !== undefined) metric.set({ namespace, name }, Date.parse(time) / 1_000);
     };
@@ -47,4 +55,10 @@ export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string
     setTime(overdue, monitoring?.certificate?.overdueTime);
   }
   return registry.metrics();
+}
+
+/** Every pod can read the metrics, so the names of keys and users, which are quoted, stay out. */
+function withoutNames(finding: string): string {
+  // A finding that was cut may end inside a name.
+  return finding.replace(finding.endsWith('...') ? /".*/ : /".*"/, '…');
 }

@@ -9,11 +9,13 @@ import { type PlanInput, proceed, waitFor } from './core/step.ts';
 import { awaitHealth } from './core/waits.ts';
 import { recreateUnprovisioned } from './features/admission/unprovisioned-volumes.ts';
 import { ensureServices } from './features/membership/services.ts';
+import { removeLeftovers } from './features/membership/workloads.ts';
 import { ensureNetworkPolicy, followDefaultPolicy } from './features/network/steps.ts';
 import { rebuildStranded } from './features/placement/dead-nodes.ts';
 import { recovery } from './features/recovery/feature.ts';
 import { rebuildFailed } from './features/recovery/rebuild-failed.ts';
 import { recoverQuorum } from './features/recovery/recover-quorum.ts';
+import { replaceDamaged } from './features/recovery/replace-damaged.ts';
 import { restore } from './features/restore/feature.ts';
 import { restoreInPlace } from './features/restore/restore-in-place.ts';
 import { rollOut } from './features/rollout/roll-out.ts';
@@ -91,6 +93,12 @@ for (const [claim, only, expected] of [
   });
 }
 
+test('members that find damage are replaced safely, and the last ones are salvaged', async () => {
+  const happened = await runSeeds(1, rounds(12), { only: ['memberFaults'], hasFindings: true });
+  for (const one of ['replaced for a finding', 'salvage', 'delete the kept volumes'])
+    assert.ok(happened.has(one), one);
+});
+
 test('operations on members are safe in any order', async () => {
   await runSeeds(1_001, rounds(8), { isShuffled: true });
 });
@@ -101,6 +109,11 @@ function withSpec(input: PlanInput, fields: object): PlanInput {
     { ...input, cluster: { ...cluster, spec: { ...cluster.spec, ...fields } } },
     operatorFeatures,
   );
+}
+
+function withoutFindings(input: PlanInput): PlanInput {
+  const members = input.state.members.map((one) => ({ ...one, damage: undefined }));
+  return { ...input, state: { ...input.state, members } };
 }
 
 const canaries: readonly (RunOptions & { fault: string; found: RegExp })[] = [
@@ -143,6 +156,43 @@ const canaries: readonly (RunOptions & { fault: string; found: RegExp })[] = [
     ),
     only: ['nodeFaults', 'memberFaults'],
     found: /deletes the data of \S+ at once/,
+  },
+  {
+    fault: 'a damaged volume that is not kept',
+    canary: misled(removeLeftovers, withoutFindings),
+    only: [],
+    hasFindings: true,
+    found: /deletes the damaged volume of/,
+  },
+  {
+    fault: 'a replacement that trusts a damaged member',
+    canary: misled(replaceDamaged, (input) => {
+      const { members } = withoutFindings(input).state;
+      const first = input.state.members.findIndex(({ damage }) => damage);
+      const seen = members.map((one, at) =>
+        at === first ? (input.state.members[at] ?? one) : one,
+      );
+      return {
+        ...input,
+        state: { ...input.state, members: seen, leader: seen.find((one) => one.isLeader) },
+      };
+    }),
+    only: [],
+    hasFindings: true,
+    found: /although all are damaged|(promotes|moves the leadership to) the damaged/,
+  },
+  {
+    fault: 'damaged volumes that pile up',
+    canary: misled(replaceDamaged, (input) => ({
+      ...input,
+      observed: {
+        ...input.observed,
+        volumes: input.observed.volumes.map((volume) => ({ ...volume, damage: '' })),
+      },
+    })),
+    only: [],
+    hasFindings: true,
+    found: /piles up/,
   },
   {
     fault: 'a verdict that takes a silent voter for lost',

@@ -91,7 +91,8 @@ export const storySuites: readonly Suite[] = [
     ...e2e(
       'e2e-outages',
       `In the lab, an application keeps its lock while its member is cut off or has a hanging
-      disk, which the status names. After 100 s without a quorum it writes again within 5 s.`,
+      disk, which the status names. After 100 s without a quorum it writes again within 5 s.
+      A flipped bit on the leader's volume fails no call, and an only member's store is salvaged.`,
       'lab',
       'bundle',
       'peers',

@@ -43,5 +43,18 @@ spec:
             summary: 'The last good backup of EtcdCluster {{ $namespace }}/{{`{{ $labels.name }}`}} is {{`{{ $value | humanizeDuration }}`}} old'
             description: 'kubectl -n {{ $namespace }} get etcdbackups,etcdbackupschedules says why.'
             runbook_url: {{ print $runbook "#etcdbackuptooold" | quote }}
+    - name: etcd-stores
+      rules:
+        - alert: EtcdMemberDamaged
+          expr: >-
+            max by (namespace, exported_namespace, name, member, finding)
+            (last_over_time(etcd_ts_operator_cluster_damaged_store[5m]))
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: 'EtcdCluster {{ $namespace }}/{{`{{ $labels.name }}`}} has found damage in the store of {{`{{ $labels.member }}: {{ printf "%q" $labels.finding }}`}}'
+            description: 'kubectl etcd status {{`{{ $labels.name }}`}} -n {{ $namespace }} says what to do.'
+            runbook_url: {{ print $runbook "#etcdmemberdamaged" | quote }}
 {{- end }}
 {{- end }}

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberView } from '../../ctl/status/cluster-view.ts';
+import { damagedMessage } from '../../proto/errors.ts';
 import { decodeStatusResponse } from '../../proto/generated/etcdserverpb.ts';
 import { membersToAsk } from './choose-member.ts';
 
@@ -23,6 +24,14 @@ const cases: readonly (readonly [string, readonly MemberView[], readonly string[
     'the leader before a follower that is far behind or does not serve',
     [member(1n, 9_000), member(2n, 10), member(3n, 9_000, { error: 'timed out' })],
     ['m1', 'm3', 'm2'],
+  ],
+  [
+    'a member that has found damage after all others',
+    [
+      member(2n, 0, { status: { ...unset, raftAppliedIndex: 9_000, errors: [damagedMessage] } }),
+      member(3n, 10),
+    ],
+    ['m3', 'm2'],
   ],
   [
     'never a learner, even when no other member is left',

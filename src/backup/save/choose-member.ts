@@ -1,4 +1,5 @@
 import { type ClusterView, lagOf, type MemberView } from '../../ctl/status/cluster-view.ts';
+import { damagedMessage } from '../../proto/errors.ts';
 
 /** A follower may lag by this many entries and still count as up to date. */
 const behindMax = 5_000;
@@ -6,12 +7,14 @@ const behindMax = 5_000;
 /**
  * Ranks the members to ask for a snapshot. Healthy followers come first, because the leader is the
  * busiest; then the leader; then any member that answers, because the last member of a broken
- * cluster matters most. Learners and members with damaged data are never asked.
+ * cluster matters most. One that has found damage comes last, and sends only a snapshot that it
+ * has verified. Learners and members with a CORRUPT alarm are never asked.
  */
 export function membersToAsk(view: ClusterView): readonly MemberView[] {
   const rankOf = (member: MemberView): number => {
     const { id, status, error } = member;
     const isBehind = (lagOf(view, member)?.entries ?? 0) > behindMax;
+    if (status?.errors.includes(damagedMessage)) return 3;
     if (error !== '' || isBehind) return 2;
     return status?.leader === id ? 1 : 0;
   };

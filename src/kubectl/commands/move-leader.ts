@@ -17,6 +17,8 @@ export const moveLeader: Command = {
     // The leader takes no writes while it waits for a member that cannot take over.
     if (phase !== 'Ready')
       throw new Error(`${name} cannot lead: ${reason || `its phase is ${phase}`}`);
+    const damaged = cluster.status.damagedStores?.find(({ member }) => member === name);
+    if (damaged) throw new Error(`${name} cannot lead: its store is damaged`);
     const members = await connectToMembers(call, cluster);
     const target = members.running.find((one) => one.name === name && one.isReady);
     if (target === undefined) throw new Error(`${name} cannot lead: its pod is not ready`);

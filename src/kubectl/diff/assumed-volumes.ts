@@ -46,7 +46,13 @@ export function withVolumeChange(
     case 'retain-volume': {
       const { keptUntilMs: _, ...volume } = volumes.find((one) => !isOther(one)) ?? found;
       const end = action.until ? { keptUntilMs: Date.parse(action.until) } : { isOwned: false };
-      return { volumes: [...volumes.filter(isOther), { ...volume, isRetained: true, ...end }] };
+      const kept = {
+        ...volume,
+        isRetained: true,
+        ...end,
+        ...(action.damage && { damage: action.damage }),
+      };
+      return { volumes: [...volumes.filter(isOther), kept] };
     }
     case 'delete-volume':
       return { volumes: volumes.filter(isOther) };

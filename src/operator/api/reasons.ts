@@ -22,6 +22,14 @@ const summary = {
       'A member keeps running out of memory or disk space, or its image name is invalid. It is not being replaced or rolled back.',
       'Raise the limit or the volume size, or correct the image.',
     ],
+    StoreDamaged: [
+      'Every voter has [found damage](../guides/failures.md#a-members-disk-is-damaged) in its store. They go on serving the other records.',
+      'Restore a backup, or salvage the rest with the steps in `status.remedies`.',
+    ],
+    DamageRepeats: [
+      'A damaged member is not replaced, because three damaged volumes are kept already, or it is a new member in memory.',
+      "Check the nodes' disks and memory, and follow `status.remedies`.",
+    ],
     RolledBack: [
       '[An update has failed](../guides/upgrades.md#when-an-update-fails), and the members return to the last good template.',
       'Correct the spec, or retry the update.',
@@ -366,6 +374,10 @@ const storageHealthy = {
       "Run the message's command, restore the previous size, or disable `autoGrow`.",
     ],
     GrowthLimitReached: ['The data needs more than `storageSpec.autoGrow.max`.', 'Raise it.'],
+    StoreDamaged: [
+      'A member has [found damage](../guides/failures.md#a-members-disk-is-damaged) in its store.',
+      "Check its node's disk. The operator replaces the member, unless the cluster is `Stalled`.",
+    ],
     VolumeNearlyFull: ['A member refuses writes, or will soon.', 'Expand the volumes.'],
     Ext4FastCommit: [
       'ext4 with `fast_commit` can lose synced data on this kernel.',

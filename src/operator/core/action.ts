@@ -66,8 +66,15 @@ export type PlatformAction =
   | ({ readonly kind: 'mark-volume'; readonly hasPeerTls: boolean } & VolumeNamed)
   /** Makes an earlier cluster's volume one of this cluster's, data and all. */
   | ({ readonly kind: 'adopt-volume' } & VolumeNamed)
-  /** Marks the volume as retained, so that no member uses it. `until` is its expiry time. */
-  | ({ readonly kind: 'retain-volume'; readonly until?: string } & VolumeNamed)
+  /**
+   * Marks the volume as retained, so that no member uses it. `until` is its expiry time, and
+   * `damage` its member's finding.
+   */
+  | ({
+      readonly kind: 'retain-volume';
+      readonly until?: string;
+      readonly damage?: string;
+    } & VolumeNamed)
   | ({ readonly kind: 'delete-volume' } & VolumeNamed)
   /**
    * Retains a volume of the cluster that a restore replaces, apart from its successor's volumes.

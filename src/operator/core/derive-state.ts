@@ -2,6 +2,7 @@ import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { memberName } from '../resources/names.ts';
 import { activeRestore, bootstrapSource, formedClusterId } from './active-restore.ts';
+import { damageOf } from './damage.ts';
 import { identityOf } from './identity.ts';
 import { lifecycleOf, takeoverPhaseOf } from './lifecycle.ts';
 import { reconcileLimits } from './limits.ts';
@@ -65,18 +66,20 @@ export function stateOf(seen: StepInput): ClusterState {
     const pod = isNew && volume?.refusal === undefined ? withGrace(newest, nowMs) : newest;
     const identity = identityOf(input, name);
     const streamed = openStreamReportOf(observed, pod);
-    return {
+    const found = {
       ...{ name, listed, workload, volume, pod, view, report, old, identity },
       entry: listed ?? localEntryOf({ name, report, identity, old }, membership),
       isRemoved: list !== undefined && listed === undefined,
       logEnd: streamed ? { term: streamed.lastTerm, index: streamed.lastIndex } : report?.logEnd,
       outage: streamed?.outage,
+      damage: undefined,
       // A broken stream counts too, because the full volume may have ended the process.
       fullVolumeBytes: lastReportOf(observed, pod)?.fullVolumeBytes,
       isLeader: listed !== undefined && leaderId !== 0n && listed.id === leaderId,
       isLearner: listed?.isLearner ?? report?.isLearner ?? false,
       isUpdated: workload !== undefined && isUpdated(cluster, wanted, workload, volume),
     };
+    return { ...found, damage: damageOf(input, found, streamed) };
   });
   const hasQuorumOrElection = hasLeader || electing;
   const around = { membership, tls, term, leaderId, leaderIndex, hasQuorumOrElection };

@@ -59,10 +59,10 @@ export function problemOf(
   if (workload && awaitsRestart(pod, workload)) return { kind: 'AwaitsRestart' };
   if (isStopped) return { kind: 'NotRunning' };
   if (report?.isLoading === true) return { kind: 'Loading' };
-  // The checks below say more about a member without a leader.
-  if (outage && outage !== 'NoLeader') return { kind: outage };
+  // The checks below say more about a member without a leader, and whether a damaged one follows.
+  if (outage && outage !== 'NoLeader' && outage !== 'Damaged') return { kind: outage };
   if (report === undefined) return silent;
-  if (listed.isLearner || pod.isReady || isWronglyAlarmed(report))
+  if (listed.isLearner || pod.isReady || isWronglyAlarmed(report) || member.damage !== undefined)
     return raftProblemOf(around, report, listed);
   // A member that has just started has no leader either, and that needs no advice.
   const { container, heldBy } = pod;
@@ -70,6 +70,18 @@ export function problemOf(
     container.state === 'running' && nowMs - container.startedMs >= reconcileLimits.downMsMin;
   const isCutOff = report.leader === 0n && around.leaderId !== 0n && hasRun;
   return { kind: isCutOff && heldBy === undefined ? 'CutOff' : 'Unready' };
+}
+
+/**
+ * The last condition of health. Without a better copy a damaged voter is all that clients have, so
+ * it counts as healthy while it serves them: it gets new certificates and releases.
+ */
+export function damageProblemOf(
+  { damage, pod, isLearner }: MemberFacts,
+  hasBetterCopy: boolean,
+): Problem | undefined {
+  if (damage === undefined || (pod?.isReady && !isLearner && !hasBetterCopy)) return undefined;
+  return { kind: 'Damaged', detail: damage };
 }
 
 function raftProblemOf(

@@ -172,6 +172,8 @@ export type ObservedPod = {
   readonly lastEnd: string;
   /** When that was, by its node's clock. */
   readonly endedMs?: number;
+  /** Since when it has crashed at every start. Only `etcd-ts up` knows that. */
+  readonly crashingSinceMs?: number;
   /** When the restore before its first start began; undefined unless that is unfinished. */
   readonly restoringSinceMs?: number | undefined;
   /** Set if that restore has ended in a way that only a person can resolve. */

@@ -203,12 +203,14 @@ function printable(text: string): string {
 
 /**
  * Detects repeated crashes. The restart count includes those of long ago, but kubelet's pause
- * before the next start grows only with crashes in a row.
+ * before the next start grows only with crashes in a row. `etcd-ts up` pauses only briefly, and
+ * counts them itself.
  */
 export function isCrashLooping(pod: ObservedPod, nowMs: number): boolean {
-  const { container, restartCount, endedMs = nowMs } = pod;
-  if (container.state !== 'waiting' || container.reason !== 'CrashLoopBackOff') return false;
+  const { container, restartCount, endedMs = nowMs, crashingSinceMs = nowMs } = pod;
   const { crashRestartsMin, backOffMsMin } = reconcileLimits;
+  if (container.state === 'terminated') return nowMs - crashingSinceMs >= backOffMsMin;
+  if (container.state !== 'waiting' || container.reason !== 'CrashLoopBackOff') return false;
   return restartCount >= crashRestartsMin && nowMs - endedMs >= backOffMsMin;
 }
 

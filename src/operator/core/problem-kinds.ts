@@ -36,7 +36,7 @@ export const sentences = {
   LogStalled: cannotServe('LogStalled', 'its disk'),
   ApplyStalled: cannotServe('ApplyStalled', 'its disk and its log'),
   CommitStalled: cannotServe('CommitStalled', "the other members' disks"),
-  Damaged: cannotServe('Damaged', 'its disk'),
+  Damaged: (_, finding) => `${outageReasons.Damaged}: ${finding}`,
   Silent: ({ view }, node) => {
     if (view?.kind === 'foreign') return view.reason;
     if (view?.kind !== 'unreachable') return 'the operator has not connected to it yet';
@@ -55,7 +55,7 @@ export const sentences = {
 export type Problem = {
   /** The sentences of the last two depend on the node and on the pod's state. */
   readonly kind: keyof typeof sentences | 'Node' | 'NotRunning';
-  /** The node's name or the number of entries that its sentence has. */
+  /** The node's name, the number of entries or the finding that its sentence has. */
   readonly detail?: string | number | undefined;
 };
 

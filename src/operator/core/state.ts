@@ -87,6 +87,8 @@ export type MemberFacts = {
   readonly fullVolumeBytes: number | undefined;
   /** Why it cannot serve, by its own diagnosis. */
   readonly outage: OutageCause | undefined;
+  /** What it has found damaged in its store, or why it cannot read its data. See damage.ts. */
+  readonly damage: string | undefined;
   readonly isLeader: boolean;
   readonly isLearner: boolean;
   /** Whether the workload has the current template and quota, and was not edited by hand. */
@@ -118,6 +120,11 @@ export function isHealthy({ verdict }: MemberState): boolean {
 /** Whether the member has permanently lost its data. */
 export function isLost({ verdict }: MemberState): boolean {
   return verdict.state === 'Lost';
+}
+
+/** Whether the member follows and votes like a healthy one, and has only a damaged store. */
+export function isOnlyDamaged({ verdict }: MemberState): boolean {
+  return verdict.problem?.kind === 'Damaged';
 }
 
 /** Voters of the confirmed list, foreign ones included: they count for every quorum. */

@@ -83,6 +83,12 @@ export type Advice = {
   resetRoot(cluster: EtcdCluster, isSecretMissing: boolean): string;
   /** Takes a volume away from its member and keeps its data. */
   retainVolume(cluster: EtcdCluster, volumeName: string): string;
+  deleteVolumes(cluster: EtcdCluster, volumeNames: readonly string[]): string;
+  /** Runs scripts in the top folder of a member's volume. `open` needs the member's pod. */
+  shellOnVolume(
+    cluster: EtcdCluster,
+    member: string,
+  ): { readonly open?: string; readonly close?: string; readonly run: (script: string) => string };
 };
 
 /** `reason` is that of the condition `Progressing`. */

@@ -2,8 +2,9 @@
 
 import { defaultUpdateStrategy } from '../api/cluster/upgrades.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
+import { hasUndamagedVoter } from './damage.ts';
 import { reconcileLimits } from './limits.ts';
-import { type Leadership, lossOf, problemOf } from './member-problem.ts';
+import { damageProblemOf, type Leadership, lossOf, problemOf } from './member-problem.ts';
 import { nodeProblemOf } from './node-problem.ts';
 import type { ObservedPod } from './observed.ts';
 import {
@@ -16,6 +17,7 @@ import {
 } from './pod-state.ts';
 import type { Problem } from './problem-kinds.ts';
 import {
+  isOnlyDamaged,
   isServing,
   type MemberFacts,
   type MemberState,
@@ -34,10 +36,14 @@ export function judgeMembers(
   members: readonly MemberFacts[],
   around: Leadership & { readonly hasQuorumOrElection: boolean },
 ): readonly MemberState[] {
+  const hasBetterCopy = hasUndamagedVoter(members);
   const judged = members.map((member) => {
     const loss = lossOf(input, member);
     const nodeProblem = nodeProblemOf(input, member);
-    const problem = loss ?? (nodeProblem ? { kind: 'Node' } : problemOf(input, member, around));
+    const problem =
+      loss ??
+      (nodeProblem ? { kind: 'Node' } : problemOf(input, member, around)) ??
+      damageProblemOf(member, hasBetterCopy);
     const seen: Symptom = loss
       ? { state: 'Lost', cause: volumeHasData(member) ? 'Data' : 'Volume' }
       : symptomOf(input, member, problem);
@@ -147,8 +153,11 @@ function sinceOf(
   return isSame ? Date.parse(before.since) : nowMs;
 }
 
-/** Whether it has served nothing for longer than a restart or a probe takes. */
+/** Whether it has served nothing for longer than a restart or a probe takes, and may not vote. */
 export function isDown({ cluster, nowMs }: StepInput, member: MemberState): boolean {
+  const { damage, report, logEnd } = member;
+  // A damaged member is unready on purpose, and its open stream outweighs a missed answer.
+  if (isOnlyDamaged(member) || (damage && !report && logEnd)) return false;
   if (isServing(member) || cluster.status?.leaderID === '') return false;
   return nowMs - member.verdict.sinceMs >= reconcileLimits.downMsMin;
 }

@@ -11,6 +11,7 @@ import { quantityValue } from '../../base/text/quantity.ts';
 import { shortened } from '../../base/text/shortened.ts';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { omitUndefined } from '../api/schema.ts';
+import { findingText } from '../core/observed/failover.ts';
 import { type ReplacedVolume, readRestored } from '../core/observed/restore.ts';
 import { type KeptVolume, type ObservedVolume, resizeFailureIn } from '../core/observed/storage.ts';
 import type { ObservedPod, ObservedWorkload } from '../core/observed.ts';
@@ -86,6 +87,7 @@ export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
   const labels = claim.metadata?.labels ?? {};
   const phase = claim.status?.phase;
   const keptUntilMs = Date.parse(claim.metadata?.annotations?.[annotationKeys.keptUntil] ?? '');
+  const damage = claim.metadata?.annotations?.[annotationKeys.damage];
   const state = phase === 'Lost' ? 'lost' : phase === 'Bound' ? 'bound' : 'pending';
   const isDeleting = claim.metadata?.deletionTimestamp !== undefined;
   return {
@@ -95,6 +97,7 @@ export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
     state: isDeleting ? 'deleting' : state,
     isRetained: labels[labelKeys.retained] === 'true',
     ...(!Number.isNaN(keptUntilMs) && { keptUntilMs }),
+    ...(damage && { damage: findingText(damage) }),
     selectedNode: claim.metadata?.annotations?.['volume.kubernetes.io/selected-node'],
     origin: claim.metadata?.annotations?.[annotationKeys.origin] ?? '',
     replaces: claim.metadata?.annotations?.[annotationKeys.replaces],

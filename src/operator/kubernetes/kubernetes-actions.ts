@@ -6,7 +6,7 @@ import type {
 } from '@kubernetes/client-node';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { omitUndefined } from '../api/schema.ts';
-import type { Permit, PlatformAction, SaveBackup, TrialAction } from '../core/action.ts';
+import type { ActionOf, Permit, PlatformAction, SaveBackup, TrialAction } from '../core/action.ts';
 import type { MemberPlan, VolumePlan } from '../core/member-plan.ts';
 import type { ForeignObject } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
@@ -205,7 +205,7 @@ export class KubernetesActions {
       case 'retain-volume':
         return await patch({
           labels: retained,
-          annotations: { [annotationKeys.keptUntil]: action.until ?? null },
+          annotations: retentionAnnotations(action),
           ...(action.until === undefined && { ownerReferences: null }),
         });
       case 'set-volume-aside':
@@ -411,4 +411,11 @@ export class KubernetesActions {
       if (present !== undefined) this.#cache.written(resource, present);
     }
   }
+}
+
+function retentionAnnotations({ until, damage }: ActionOf<'retain-volume'>) {
+  return {
+    [annotationKeys.keptUntil]: until ?? null,
+    ...(damage && { [annotationKeys.damage]: damage }),
+  };
 }

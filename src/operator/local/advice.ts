@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { inShell } from '../../base/text/in-shell.ts';
+import { formatRemedy } from '../api/cluster/remedies.ts';
 import { rootSecret } from '../api/cluster/users.ts';
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
@@ -29,16 +30,18 @@ export function quorumAdvice(quorum: LostQuorum, dir: string, command: readonly 
   ].join('\n');
 }
 
-/** Lists the result of a restore and the status's warnings, for the output of `etcd-ts up`. */
+/** Lists the result of a restore, the warnings and the steps of a salvage, for `etcd-ts up`. */
 export function statusNotices({
   restored,
   warnings,
-}: Pick<EtcdClusterStatus, 'restored' | 'warnings'>): readonly string[] {
-  if (restored === undefined) return warnings;
+  remedies = [],
+}: Pick<EtcdClusterStatus, 'restored' | 'warnings' | 'remedies'>): readonly string[] {
+  const steps = remedies.filter(({ cause }) => cause === 'StoreDamaged').map(formatRemedy);
+  if (restored === undefined) return [...warnings, ...steps];
   const { clusterID, backup = 'a backup', revision, warning } = restored;
   const point = revision === undefined ? '' : ` to revision ${revision}`;
   const result = `cluster ${clusterID} was restored${point} from ${backup}`;
-  return [warning ? `${result}; ${warning}` : result, ...warnings];
+  return [warning ? `${result}; ${warning}` : result, ...warnings, ...steps];
 }
 
 /** What is being done to the members, why that has stalled, or why some are kept stopped. */
@@ -111,5 +114,9 @@ export function localAdvice(file: string, dir: string): Advice {
     top: () => 'etcd-ts top',
     describe: () => `read the members' logs in ${inShell(dir)}`,
     retainVolume: (_, folder) => `mv ${inShell(folder)} ANOTHER-PLACE`,
+    deleteVolumes: (_, folders) => `rm -r ${folders.map(inShell).join(' ')}`,
+    shellOnVolume: (_, member) => ({
+      run: (script) => `(cd ${inShell(join(dir, member))} && ${script})`,
+    }),
   };
 }

@@ -70,7 +70,7 @@ export type LocalClusterOptions = {
 /** Hidden events: those about Kubernetes objects, and those that are printed in another form. */
 const hiddenEvents: ReadonlySet<string> = new Set([
   ...['ServiceApplied', 'DisruptionBudgetApplied', 'PassedOver'],
-  ...['Refused', 'EvenSize', 'RestoreNotStarted', 'MemberSilent'],
+  ...['Refused', 'EvenSize', 'RestoreNotStarted', 'MemberSilent', 'StoreDamaged'],
   ...['QuotasApplied', ...Object.keys(warningSections['Prefix quotas'])],
 ]);
 
@@ -289,7 +289,7 @@ export class LocalCluster implements Platform {
       case 'settle-member':
         return this.#settle([action.memberName]);
       case 'retain-volume':
-        return this.#volumes.retain(action.memberName, action.volumeId);
+        return this.#volumes.retain(action);
       case 'set-volume-aside':
         return this.#volumes.setAside(action.memberName, action.clusterId);
       case 'take-volume-back':

@@ -11,12 +11,18 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { inShell } from '../../base/text/in-shell.ts';
+import type { ActionOf } from '../core/action.ts';
+import { findingText } from '../core/observed/failover.ts';
 import type { ReplacedVolume, VolumeReading } from '../core/observed/restore.ts';
 import type { ObservedVolume } from '../core/observed/storage.ts';
 import { replaceFile, safeJoin, syncFolder } from './folder-files.ts';
 
 /** Marks a directory as a volume, so it is written last and deleted first. */
 const ID_FILE = 'volume-id';
+/** Has the finding for which a volume is retained. */
+const DAMAGE_FILE = 'damage.txt';
+/** The prefix of the word in the marker that has a retained volume's expiry time. */
+const UNTIL = 'until-';
 /** The prefix of the folders that keep each replaced cluster's data. */
 const REPLACED = 'replaced-';
 
@@ -44,14 +50,20 @@ export class LocalVolumes {
     return folders.flatMap(({ name: memberName }): ObservedVolume | [] => {
       const [id, ...words] = this.#idOf(memberName)?.split(' ') ?? [];
       if (id === undefined) return [];
+      const after = (prefix: string) =>
+        words.find((word) => word.startsWith(prefix))?.slice(prefix.length);
+      const until = after(UNTIL);
+      const damage = this.#read(memberName, DAMAGE_FILE);
       return {
+        ...(until && { keptUntilMs: Date.parse(until) }),
+        ...(damage && { damage: findingText(damage) }),
         memberName,
         name: this.#folderOf(memberName),
         id,
         state: 'bound',
         isRetained: words.includes('retained'),
         origin: '',
-        replaces: words.find((word) => word.startsWith(REPLACED))?.slice(REPLACED.length),
+        replaces: after(REPLACED),
         isOwned: undefined,
         sizeRequest: '',
         refusedSize: undefined,
@@ -118,8 +130,9 @@ export class LocalVolumes {
   }
 
   /** Leaves a removed member's directory in place, with a marker that identifies it. */
-  retain(memberName: string, volumeId: string): void {
-    this.#writeId(memberName, `${volumeId} retained`);
+  retain({ memberName, volumeId, until, damage }: ActionOf<'retain-volume'>): void {
+    if (damage) replaceFile(join(this.#folderOf(memberName), DAMAGE_FILE), `${damage}\n`);
+    this.#writeId(memberName, `${volumeId} retained${until ? ` ${UNTIL}${until}` : ''}`);
   }
 
   delete(memberName: string): void {
@@ -140,7 +153,11 @@ export class LocalVolumes {
   }
 
   #idOf(memberName: string): string | undefined {
-    const file = join(this.#folderOf(memberName), ID_FILE);
+    return this.#read(memberName, ID_FILE);
+  }
+
+  #read(memberName: string, fileName: string): string | undefined {
+    const file = join(this.#folderOf(memberName), fileName);
     return existsSync(file) ? readFileSync(file, 'utf8').trim() : undefined;
   }
 

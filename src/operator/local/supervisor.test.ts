@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { until } from '../../../test/support/until.ts';
+import { isCrashLooping } from '../core/pod-state.ts';
 import { maybeRunningProcess, stopProcess, writeProcessRecord } from './process-record.ts';
 import { type ProcessPlan, Supervisor } from './supervisor.ts';
 
@@ -217,4 +218,28 @@ test('the input of a process stays open for as long as its supervisor lives', as
   await turns();
   await supervisor.stop();
   assert.match(readFileSync(plan('').logFile, 'utf8'), /^read: 1$/m);
+});
+
+test('a process counts as crash-looping once it has exited at every start for 35 s', async (t) => {
+  const { clock, supervise } = setUp(t, ends);
+  const supervisor = supervise();
+  const fromMs = clock.wallMs();
+  for (let isLate = false; !isLate; clock.advance(5_000), await turns(2)) {
+    await until('its end is seen', () => supervisor.pid === undefined);
+    isLate = clock.wallMs() - fromMs >= 35_000;
+    assert.equal(isCrashLooping(supervisor.observed(), clock.wallMs()), isLate);
+  }
+});
+
+test('a process that runs for a while between its exits is not crash-looping', async (t) => {
+  const { clock, supervise } = setUp(t, waits);
+  const supervisor = supervise();
+  for (let kills = 0; kills < 5; kills += 1) {
+    clock.advance(10_000);
+    process.kill(supervisor.pid ?? assert.fail(), 'SIGKILL');
+    await until('its end is seen', () => supervisor.pid === undefined);
+    assert.equal(isCrashLooping(supervisor.observed(), clock.wallMs()), false);
+    clock.advance(500);
+    await turns(2);
+  }
 });

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fstatSync, mkdirSync, openSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
+import { reconcileLimits } from '../core/limits.ts';
 import type { ObservedPod } from '../core/observed.ts';
 import { lastExitReason } from '../core/pod-state.ts';
 import { lastOutput } from './last-output.ts';
@@ -69,6 +70,8 @@ export class Supervisor {
   #runId = 0;
   #restarts = 0;
   #failures = 0;
+  /** When the first of the exits in a row happened. */
+  #failingSinceMs = 0;
   #ended: { reason: string; exitCode: number } | undefined;
   #lastOutput = '';
   /** Where the running process's part of the log begins. */
@@ -142,18 +145,14 @@ export class Supervisor {
       templateHash: this.#running.templateHash,
       revision: '',
       isReady: this.#isReady,
-      container:
-        this.#child !== undefined
-          ? this.#isFirst
-            ? { state: 'waiting', reason: 'Restoring' }
-            : { state: 'running', startedMs: this.#startedMs }
-          : this.#ended !== undefined
-            ? { state: 'terminated', ...this.#ended }
-            : { state: 'waiting', reason: 'Starting' },
+      container: this.#container(),
       message: '',
       restartCount: this.#restarts,
       lastOutput: this.#lastOutput,
       lastEnd: this.#ended?.reason ?? '',
+      ...(this.#failures >= reconcileLimits.crashRestartsMin && {
+        crashingSinceMs: this.#failingSinceMs,
+      }),
       ...(this.#isFirst && { restoringSinceMs: this.#firstSinceMs }),
       isFounder: false,
       isGated: false,
@@ -162,6 +161,16 @@ export class Supervisor {
       nodeName: 'localhost',
       isNodeGone: false,
     };
+  }
+
+  #container(): ObservedPod['container'] {
+    if (this.#child === undefined)
+      return this.#ended
+        ? { state: 'terminated', ...this.#ended }
+        : { state: 'waiting', reason: 'Starting' };
+    return this.#isFirst
+      ? { state: 'waiting', reason: 'Restoring' }
+      : { state: 'running', startedMs: this.#startedMs };
   }
 
   #start(): void {
@@ -223,6 +232,7 @@ export class Supervisor {
     if (!this.#wanted) return;
     if (this.#options.clock.wallMs() - this.#startedMs >= HEALTHY_MS) this.#failures = 0;
     const waitMs = Math.min(RESTART_MS.first * 2 ** this.#failures, RESTART_MS.longest);
+    if (this.#failures === 0) this.#failingSinceMs = this.#options.clock.wallMs();
     this.#failures += 1;
     const { memberName, logFile } = this.#plan;
     const pid = this.#runId;

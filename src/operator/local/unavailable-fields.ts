@@ -23,11 +23,6 @@ export function unavailableFields(cluster: EtcdCluster, manifest: unknown): read
       spec.storageSpec.autoGrow?.enabled,
       'a folder has no size that could grow; remove it',
     ],
-    [
-      'recovery.keepDamagedVolumeFor',
-      fieldOf(manifest, 'spec', 'recovery', 'keepDamagedVolumeFor'),
-      'folders do not expire; to keep them, set storageSpec.retentionPolicy.whenScaled to Retain',
-    ],
     ['deletionProtection', spec.deletionProtection, 'there is no API server here; remove it'],
     ['service', spec.service, 'members listen on loopback here; remove it'],
     ['networkPolicy', spec.networkPolicy, 'members listen on loopback here; remove it'],

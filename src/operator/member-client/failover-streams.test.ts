@@ -7,7 +7,7 @@ import { FailoverStreams, type ObservableMember, type StreamTarget } from './fai
 
 type Opened = {
   readonly endpoint: string;
-  report(leaderId: bigint, term: number): void;
+  report(leaderId: bigint, term: number, damage?: string): void;
   end(message: string, cause?: object): void;
   canceled: boolean;
 };
@@ -21,9 +21,11 @@ function setUp(ping = () => Promise.resolve(true)) {
       const stream: Opened = {
         endpoint,
         canceled: false,
-        report: (leaderId, term) => {
+        report: (leaderId, term, damage) => {
           const header = { memberId: 7n };
-          onReport(decodeObserveResponse(encodeObserveResponse({ header, leaderId, term })));
+          onReport(
+            decodeObserveResponse(encodeObserveResponse({ header, leaderId, term, damage })),
+          );
         },
         end: (message, cause) => onEnd(new Error(message, { cause })),
       };
@@ -64,6 +66,21 @@ test('the first report connects a stream, and a new leader or term is a change',
   last().report(0n, 2);
   last().report(0n, 3);
   assert.equal(changes.count, 3);
+});
+
+test('a finding is a change when it comes and when it goes, and its text is escaped', () => {
+  const { streams, last, changes } = setUp();
+  streams.setTargets([target('1')]);
+  const seen = [undefined, 'a\nb', 'a\nb', undefined].map((damage) => {
+    last().report(9n, 2, damage);
+    return [changes.count, streams.observed()[0]?.last?.damage];
+  });
+  assert.deepEqual(seen, [
+    [1, undefined],
+    [2, 'a\\nb'],
+    [2, 'a\\nb'],
+    [3, undefined],
+  ]);
 });
 
 test('a stream that breaks is a change at once, and its refused reconnect another', async () => {

@@ -3,7 +3,11 @@ import { whenAllIsRead } from '../../base/end-of-turn.ts';
 import { plainRandom } from '../../base/random.ts';
 import { isOutageCause } from '../../base/reports/outage.ts';
 import type { ObserveResponse } from '../../proto/generated/etcdtspb.ts';
-import type { FailoverReport, ObservedStream } from '../core/observed/failover.ts';
+import {
+  type FailoverReport,
+  findingText,
+  type ObservedStream,
+} from '../core/observed/failover.ts';
 import type { MemberClient } from './member-client.ts';
 import { RunningTime, TICK_MS } from './running-time.ts';
 import { ServingReports } from './serving-reports.ts';
@@ -179,6 +183,7 @@ export class FailoverStreams {
       ...(last.isReplica && { isReplica: true }),
       ...(last.clients && { clients: last.clients }),
       ...(isOutageCause(outage) && { outage }),
+      ...(last.damage && { damage: findingText(last.damage) }),
       receivedMs,
     };
   }
@@ -244,7 +249,7 @@ export class FailoverStreams {
       this.pingAll(stream.target.memberName, MISSED_HEARTBEATS * report.heartbeatMillis);
       this.#alert(stream);
     }
-    const facts = ['leaderId', 'term', 'stateHash'] as const;
+    const facts = ['leaderId', 'term', 'stateHash', 'damage'] as const;
     const isNews = facts.some((fact) => before?.[fact] !== report[fact]);
     if (isNews || before?.outage?.cause !== report.outage?.cause) this.#listeners.onChange();
     if (report.outage !== undefined) this.#servingReports.wake();

@@ -76,7 +76,9 @@ export const annotationKeys = Object.freeze({
   peerTls: 'etcd-ts.dev/peer-tls',
   /** `true` on a claim that the operator has made larger. */
   grown: 'etcd-ts.dev/grown',
-  /** On the retained claim of a damaged member: when the operator deletes it. */
+  /** On the retained claim of a damaged member: its finding. */
+  damage: 'etcd-ts.dev/damage',
+  /** On the retained claim of a failed member: when the operator deletes it. */
   keptUntil: 'etcd-ts.dev/kept-until',
   /** On a StatefulSet or claim: when the operator last made the writes still under way fail. */
   writesRevokedAt: 'etcd-ts.dev/writes-revoked-at',

@@ -2,7 +2,14 @@ import { inShell } from '../../base/text/in-shell.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { Advice } from '../core/step.ts';
 import { labelKeys } from './labels.ts';
-import { clientServiceName, podHost, ports } from './names.ts';
+import {
+  clientServiceName,
+  containerName,
+  dataMountPath,
+  podHost,
+  podName,
+  ports,
+} from './names.ts';
 
 /** The addresses of members that are pods (reconcile's `MemberAddresses`). */
 export const podAddresses = Object.freeze({
@@ -56,4 +63,17 @@ export const kubectlAdvice: Advice = {
     `kubectl etcd reset-root ${name} -n ${namespace}`,
   retainVolume: ({ metadata: { namespace } }, name) =>
     `kubectl label pvc -n ${namespace} ${name} ${labelKeys.retained}=true`,
+  deleteVolumes: ({ metadata: { namespace } }, names) =>
+    `kubectl delete pvc -n ${namespace} ${names.join(' ')}`,
+  // A copy has the pod's volume, image and user, but none of its labels or probes.
+  shellOnVolume: ({ metadata: { namespace } }, member) => {
+    const copy = `${member}-salvage`;
+    const flags = `--copy-to=${copy} --same-node --container=${containerName} --profile=restricted`;
+    return {
+      open: `kubectl debug -n ${namespace} ${podName(member)} ${flags} -- sleep 86400`,
+      run: (script) =>
+        `kubectl exec -n ${namespace} ${copy} -c ${containerName} -- sh -c ${inShell(`cd ${dataMountPath} && ${script}`)}`,
+      close: `kubectl delete pod -n ${namespace} ${copy} --now`,
+    };
+  },
 };

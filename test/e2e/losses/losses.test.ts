@@ -70,21 +70,20 @@ step('a member whose node is gone is replaced, but not while the node may return
   assert.deepEqual(await complaints(), []);
 });
 
-step('a member whose log is damaged is replaced, and its volume is kept for a day', async (t) => {
+step('a member whose log is damaged is replaced, and its volume is kept', async (t) => {
   const { members } = await cluster.settled(3);
   const victim = members.find(({ isLeader }) => !isLeader);
   assert.ok(victim !== undefined);
   await damageLog(namespace, victim.name);
   await replaced(t, victim.id);
   const claim = ['pvc', '-n', namespace, victim.volume];
-  const path = '-o=jsonpath={.metadata.annotations.etcd-ts\\.dev/kept-until}';
-  const keptForMs = Date.parse(await kubectl('get', ...claim, path)) - Date.now();
-  assert.equal(Math.round(keptForMs / 3_600_000), 24);
-  await kubectl('annotate', ...claim, '--overwrite', 'etcd-ts.dev/kept-until=2020-01-01T00:00:00Z');
-  await until(
-    'the expired claim is deleted',
-    async () => (await kubectl('get', ...claim, '--ignore-not-found')) === '',
+  const { damagedStores = [] } = await cluster.settled(3);
+  assert.deepEqual(
+    damagedStores.map(({ keptVolume }) => keptVolume),
+    [victim.volume],
   );
+  await kubectl('delete', ...claim);
+  await cluster.statusWith('no kept volume', (status) => status.damagedStores === undefined);
   assert.deepEqual(await complaints(), []);
 });
 

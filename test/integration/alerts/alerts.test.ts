@@ -85,6 +85,15 @@ const noLeader = { EtcdNoLeader: 'has a member without a leader: main-1' };
 const absent = { EtcdOperatorAbsent: 'is not managed by any operator' };
 const differ = { EtcdMembersDiffer: 'has members whose data differ' };
 
+/** A finding is no template either. */
+const found = (values: string) => ({
+  [`${clusterMetricNames.damagedStore}{member="main-1",finding="key {{ 1 }}"}`]: values,
+});
+const damagedMember = (values: string) => ({ 1: { etcd_ts_store_damaged: values } });
+const damage = (finding = ': "key {{ 1 }}"') => ({
+  EtcdStoreDamaged: `has found damage in the store of main-1${finding}`,
+});
+
 const growing = '0+60x150';
 const latePuts = (values: string) => ({
   all: promoted,
@@ -346,6 +355,25 @@ const rows: readonly Row[] = [
     2,
     alarm('NOSPACE', always(1)),
     { EtcdQuotaExceeded: 'has reached its quota and takes no writes' },
+  ],
+  [
+    'a member has found damage',
+    2,
+    { members: damagedMember(always(1)), operator: found(always(1)) },
+    damage(),
+  ],
+  ['only the member knows of its damage', 2, { members: damagedMember(always(1)) }, damage('')],
+  [
+    'a damaged member was replaced between two scrapes',
+    2,
+    { operator: found(always(1)) },
+    damage(),
+  ],
+  [
+    'a clean walk has cleared a finding',
+    9,
+    { members: damagedMember('1x2 0x20'), operator: found('1x2 stale') },
+    {},
   ],
   ['a corrupt member was replaced', 5, alarm('CORRUPT', '1 stale'), differ],
   [

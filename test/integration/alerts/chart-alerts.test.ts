@@ -1,5 +1,5 @@
 /**
- * The real helm renders the chart's backup alerts, and the real promtool runs them. A cluster of
+ * The real helm renders the chart's alerts, and the real promtool runs them. A cluster of
  * the same name with good backups is always in another namespace, and stays quiet.
  */
 import assert from 'node:assert/strict';
@@ -15,6 +15,7 @@ import { always } from './scene.ts';
 type Given = {
   readonly ready?: string;
   readonly age?: string;
+  readonly damaged?: string;
   /** The chart's `metrics.prometheusRule`; null removes a default. */
   readonly values?: { readonly backupHours?: number | null; readonly runbookUrl?: string | null };
   readonly honorLabels?: false;
@@ -30,6 +31,13 @@ const tooOld = {
   EtcdBackupTooOld: ['critical', 'The last good backup of EtcdCluster db/main is 1d 3h 0m 0s old'],
 };
 const both = { ...failed, ...tooOld };
+const store = { member: 'main-1', finding: 'key {{ 1 }}' };
+const damage = {
+  EtcdMemberDamaged: [
+    'warning',
+    'EtcdCluster db/main has found damage in the store of main-1: "key {{ 1 }}"',
+  ],
+};
 
 const rows: readonly Row[] = [
   ['good backups are quiet, however old the verified one is', 60, { age: hours(25) }, {}],
@@ -45,6 +53,8 @@ const rows: readonly Row[] = [
     both,
   ],
   ['a deleted cluster is forgotten', 31, { ready: '0x20 stale', age: '97200x20 stale' }, {}],
+  ['a member has found damage', 2, { damaged: always(1) }, damage],
+  ['a deleted volume ends that alert', 9, { damaged: '1x2 stale' }, {}],
   ['a monthly backup has time', 6, { age: hours(700), values: { backupHours: 750 } }, {}],
   ['a scrape without honorLabels hides no cluster', 16, { ...bad, honorLabels: false }, both],
   ['a value names the runbook', 16, { ...bad, values: { runbookUrl: "http://a/b?c='d" } }, both],
@@ -68,16 +78,19 @@ for (const [claim, minute, given, firing] of rows) {
     const runbookUrl =
       given.values?.runbookUrl ?? clusterOf({ monitoring: {} }).spec.monitoring?.runbookUrl;
     const expected = (alert: string, [severity, summary]: readonly string[]) => ({
-      exp_labels: { severity, ...labelsOf('db') },
+      exp_labels: { severity, ...labelsOf('db'), ...(alert in damage && store) },
       exp_annotations: {
         summary,
-        description: 'kubectl -n db get etcdbackups,etcdbackupschedules says why.',
+        description:
+          alert in damage
+            ? 'kubectl etcd status main -n db says what to do.'
+            : 'kubectl -n db get etcdbackups,etcdbackupschedules says why.',
         runbook_url: `${runbookUrl}#${alert.toLowerCase()}`,
       },
     });
     await testRules(groupsOf(given.values), {
       input_series: [...seriesOf(labelsOf('db'), given), ...seriesOf(labelsOf('other'), {})],
-      alert_rule_test: Object.keys(both).map((alert) => ({
+      alert_rule_test: Object.keys({ ...both, ...damage }).map((alert) => ({
         eval_time: `${minute}m`,
         alertname: alert,
         exp_alerts: firing[alert] ? [expected(alert, firing[alert])] : [],
@@ -100,13 +113,18 @@ function groupsOf(values: Given['values']): readonly object[] {
   return (parse(text.toString()) as { spec: { groups: object[] } }).spec.groups;
 }
 
-function seriesOf(labels: object, { ready = always(1), age = hours(1) }: Given) {
+function seriesOf(labels: object, { ready = always(1), age = hours(1), damaged = '_' }: Given) {
   const own = Object.entries(labels)
     .map(([key, value]) => `${key}="${value}"`)
     .join();
+  const ofStore = `member="${store.member}",finding="${store.finding}"`;
   return [
     { series: `etcd_ts_operator_backup_ready{${own}}`, values: ready },
     { series: `etcd_ts_operator_backup_age_seconds{${own},kind="successful"}`, values: age },
     { series: `etcd_ts_operator_backup_age_seconds{${own},kind="verified"}`, values: hours(999) },
+    {
+      series: `etcd_ts_operator_cluster_damaged_store{${own},${ofStore}}`,
+      values: damaged,
+    },
   ];
 }

@@ -8,7 +8,12 @@ import { promisify } from 'node:util';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { SecuredClient } from '../../support/network/secured-client.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
-import { type UpCluster, type UpMember, withUp } from '../../support/processes/up-cluster.ts';
+import {
+  statusOf,
+  type UpCluster,
+  type UpMember,
+  withUp,
+} from '../../support/processes/up-cluster.ts';
 import { changeStoredBytes } from '../../support/storage/damage.ts';
 import { until } from '../../support/until.ts';
 
@@ -133,11 +138,6 @@ function healed(up: UpCluster, staying: number, former: EtcdClusterStatus['membe
     if (phase === 'Healthy' && ready === '3/3' && hasUsers && same.length <= staying) return true;
     throw new Error(JSON.stringify(conditions));
   });
-}
-
-function statusOf(up: UpCluster): EtcdClusterStatus {
-  const text = readFileSync(join(up.folder, 'data/up-state.json'), 'utf8');
-  return (JSON.parse(text) as { readonly status: EtcdClusterStatus }).status;
 }
 
 async function asRoot<T>(up: UpCluster, body: (client: SecuredClient) => Promise<T>): Promise<T> {

@@ -22,6 +22,7 @@
  * - an update without its window or its backup (both in updates.ts),
  * - a revision that is used for two different writes (revisions.ts),
  * - a promotion, a seed or an image that a replica must not get (replica-judge.ts),
+ * - a damaged member that is trusted, or replaced at a risk or without its volume (findings.ts),
  * - a failover from a leader that runs,
  * - authentication that is turned on while it would lock the operator out.
  */
@@ -44,6 +45,7 @@ import { Admission } from './admission.ts';
 import { ApiObjects } from './api-objects.ts';
 import { AuthModel } from './auth-model.ts';
 import { type Fact, Facts } from './facts.ts';
+import { Findings } from './findings.ts';
 import { enableAuthAsFounder, setRestoredRootPassword } from './founder-auth.ts';
 import { LaggingLists } from './lagging-lists.ts';
 import { NetworkPolicies } from './network-policies.ts';
@@ -87,6 +89,7 @@ export class World {
   readonly objects = new Map<string, KubernetesObject>();
   readonly nodes = new Nodes(this);
   readonly strains = new Strains(this);
+  readonly findings = new Findings(this);
   readonly ports = new Ports(this);
   readonly policies = new NetworkPolicies(this);
   readonly peers = new Peers(this);
@@ -216,6 +219,7 @@ export class World {
     this.strains.tick();
     runWorkloads(this);
     this.#runPods(ms);
+    this.findings.tick();
     this.ports.tick();
     this.quotas.tick();
     this.policies.note();
@@ -395,6 +399,7 @@ export class World {
   /** The pod's Ready condition. */
   isReady({ stale, memberId, stopping, ticksToReady }: Pod): boolean {
     if (stopping > 0 || ticksToReady || this.#isIsolated(memberId)) return false;
+    if (!stale && this.findings.isDraining(memberId)) return false;
     return (
       stale?.isReady ?? (this.leader !== 0n && this.voters().some(({ id }) => id === memberId))
     );

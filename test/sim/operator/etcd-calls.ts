@@ -24,6 +24,7 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
     on(Cluster.MemberAdd, ({ peerURLs: [peerUrl = ''], isLearner }) => {
       if (!isLearner) world.accuse('adds a voter that has not caught up');
       addLearner(world, peerUrl);
+      world.findings.judgeAddition();
     }),
     on(Cluster.MemberPromote, ({ ID }) => {
       const member = listed(ID);
@@ -33,6 +34,7 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
       const lacking = quorum(world.voters().length + 1) - intact;
       if (lacking > 0)
         world.blame('promotes into a lost quorum', ...downAmong(world, world.voters(), lacking));
+      world.findings.judgeTrust(member, 'promotes');
       world.lists.beforeChange();
       member.isLearner = false;
       Object.assign(world.pods.get(member.name) ?? {}, { ticksToReady: 2 });
@@ -45,6 +47,7 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
       if (world.leader !== ownId) refuse('NotLeader');
       if (!world.voters().some(({ id }) => id === targetID)) refuse('BadLeaderTransferee');
       if (!world.runs(targetID)) refuse('Timeout');
+      world.findings.judgeTrust(listed(targetID), 'moves the leadership to');
       world.leader = targetID;
       world.term += 1;
     }),
@@ -113,6 +116,7 @@ function remove(world: World, member: World['members'][number]): void {
     if (world instanceof OldWorld) world.judgeRemoval(member);
     else judgeReplacement(world, member.name);
   }
+  world.findings.judgeRemoval(member);
   // `loseQuorum` may cut a survivor's log back behind this one, which no member can run on.
   Object.assign(world.volumeOf(member.id) ?? {}, { isOfLast: false });
   world.lists.beforeChange();

@@ -85,6 +85,7 @@ function clusterFacts(world: World) {
     placement: [...world.pods.values()].map(({ nodeName }) => nodeName).join(),
     power: nodes.map(({ name, off, silentSinceMs }) => `${name} ${!off} ${silentSinceMs}`).join(),
     cordons: nodes.map(({ name, cordon }) => `${name} ${!cordon}`).join(),
+    findings: world.members.map(({ id }) => world.volumeOf(id)?.finding).join(''),
     refusals: [...world.workloads.values()].map(({ refusal }) => refusal).join(),
   };
 }

@@ -51,6 +51,7 @@ export function checkGoal(world: World, { state }: ReconcileResult, asked: numbe
   for (const [name, { volumeBytes }] of hasFixedQuota ? [] : world.workloads) {
     assert.equal(volumeBytes, world.volumes.get(name)?.bytes, `the quota of ${name}`);
   }
+  assert.ok(!world.members.some(({ id }) => world.findings.has(id)), 'a damaged member is left');
   const told = status?.recovery?.dataLoss;
   if (told !== undefined) assert.ok(world.recoveries.has(told.confirmation), 'no such recovery');
   assert.ok(!(spec.placement.rebalance && hasNeedlessMajority(world)), 'a needless majority');

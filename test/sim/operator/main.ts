@@ -19,6 +19,7 @@
  *   port shows that TLS settings keep members apart),
  * - `spec.replica` of a cluster in memory is not edited once its members stop for a restore or a
  *   seed (their data goes with them),
+ * - a salvage takes one member's finding away, and stops no member (the model has no records),
  * - a person corrects the name of an unusable backup without advice (no command can know the right
  *   one).
  *

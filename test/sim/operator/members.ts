@@ -135,6 +135,7 @@ export class WorldMembers implements Members {
         },
         ...{ lastTerm: volume.term, lastIndex, receivedMs: nowMs },
         ...(this.#world.replica.isActiveOn(volume) && { isReplica: true as const }),
+        ...this.#world.findings.report(volume),
         dataFormat: formatOf(pod),
         clients: clientsOf(this.#world, pod),
         millisSinceLeaderHeard: isLed ? this.#leaderSilenceMs(memberId) : 60_000,

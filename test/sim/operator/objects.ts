@@ -82,6 +82,12 @@ export type Volume = {
   fullBytes?: number;
   /** Whether the server refuses to start on it. */
   isDamaged?: boolean;
+  /** What its member has found damaged, and whether a stream has said so. */
+  finding?: string | undefined;
+  isFindingKnown?: boolean;
+  /** Whether its member was removed with a known finding, and the one that it is retained for. */
+  isOwedForGood?: boolean;
+  damage?: string;
   /** Since when its pod has had no running node. */
   strandedSinceMs?: number | undefined;
   /** How long the spec promised to keep it when its member was replaced while it had data. */

@@ -95,6 +95,8 @@ const faults = {
     if (lost.length === 0 || !canLose(world, ...lost)) return false;
     return lost.map(({ name }) => world.loseVolume(name));
   }),
+  'a member finds damage': ({ findings }, victim) => findings.strike(victim),
+  'all members find damage': ({ findings, members }) => findings.strike(...members),
   'pods are refused': ({ admission }) => (admission.quota.pods = 0),
   'claims are refused': ({ admission }) => (admission.quota.claims = 0),
 } satisfies Record<string, Incident>;
@@ -120,6 +122,8 @@ export const stories: Readonly<Record<string, Story>> = {
   bootstrap: {},
   ...Object.fromEntries(Object.entries(operations).map(([name, begin]) => [name, { begin }])),
   rebuild: { begin: (world, { name }) => world.loseVolume(name) },
+  'damaged member': { begin: faults['a member finds damage'] },
+  'two damaged members': { begin: ({ findings, members }) => findings.strike(...members.slice(1)) },
   'dead node': { begin: faults['a node dies'] },
   recover: { begin: faults['the quorum is lost'] },
   'full store': {

@@ -66,8 +66,10 @@ export class Person {
           ? []
           : { ...command, line, run: () => command.run(world, words, remedy) };
       });
+    const isOfDamage = remedy.cause === 'StoreDamaged' || remedy.cause === 'DamageRepeats';
+    const known = isOfDamage ? world.findings.commands : this.#commands;
     const typed = remedy.command.split(' && ').flatMap((line) => {
-      const found = matching(this.#commands, line).slice(0, 1);
+      const found = matching(known, line).slice(0, 1);
       if (found.length === 0) world.accuse(`advises a command that is not understood: ${line}`);
       return found;
     });

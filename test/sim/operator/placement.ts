@@ -103,6 +103,7 @@ export function judgeReplacement(world: World, name: string): void {
   volume.owedRetentionMs = isOwed ? recovery.keepDamagedVolumeMs : 0;
   const isBroken =
     volume.isDamaged ||
+    (world.findings.isRecorded(name) && !world.runs(volume.memberId)) ||
     volume.fullBytes === volume.bytes ||
     world.store.corrupt === volume.memberId;
   // A member that is down is rebuilt on request, or to take it back across a data format.

@@ -167,6 +167,7 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
         judgeReplacement(world, memberName);
         volume.keptUntilMs = Date.parse(action.until);
       } else delete volume.keptUntilMs;
+      if (action.damage) volume.damage = action.damage;
       Object.assign(volume, { retained: true, retainedMs: world.clock.wallMs() });
       return;
     case 'set-volume-aside': {
@@ -197,6 +198,7 @@ function judgeDeletion(world: World, name: string, volume: Volume): void {
     memberId,
   } = volume;
   if (retained && keptUntilMs > nowMs) world.accuse(`deletes the kept volume of ${name}`);
+  if (volume.isOwedForGood) world.accuse(`deletes the damaged volume of ${name}`);
   if (memberId !== 0n && nowMs - retainedMs < owedRetentionMs) {
     world.accuse(`deletes the data of ${name} at once`);
   }
@@ -336,7 +338,11 @@ function judgeRestart(world: World, name: string, next: Workload, ground?: Permi
     if (!world.runs(voter.id)) blame(`while ${voter.name} is down`, `process ${voter.name}`);
   }
   // Without a login or an answer nothing can ask for a handover. The leader makes one as it stops.
-  const mayHandOver = world.voters().length > 1 && !world.isLoginRefused && !isBlind;
+  // Nor does a leader hand over to a damaged member.
+  const hasHeir = world
+    .voters()
+    .some((one) => one !== listed && !world.findings.isRecorded(one.name));
+  const mayHandOver = hasHeir && !world.isLoginRefused && !isBlind;
   if (listed.id === world.leader && mayHandOver) blame('while it leads', 'leader');
   if (world.hasQuorum && !hasNodeFor(world, name, next.manifest.spec))
     blame('although no node takes its next pod', 'cordons', 'power');

@@ -300,7 +300,7 @@ function observedWorkload(world: World, name: string, one: Workload): ObservedWo
 
 function observedVolume(world: World, memberName: string, volume: Volume): ObservedVolume {
   const { id, retained, deleting, origin, replaces, sizeRequest, bytes } = volume;
-  const { selectedNode, className, keptUntilMs } = volume;
+  const { selectedNode, className, keptUntilMs, damage } = volume;
   const isPending = !world.isMemory() && selectedNode === undefined;
   const isEnding = world.isMemory() && (world.pods.get(memberName)?.stopping ?? 0) > 0;
   return {
@@ -321,6 +321,7 @@ function observedVolume(world: World, memberName: string, volume: Volume): Obser
     bytes: world.isMemory() ? undefined : bytes,
     refusedSize: undefined,
     ...(keptUntilMs !== undefined && { keptUntilMs }),
+    ...(damage && { damage }),
   };
 }
 

@@ -22,6 +22,7 @@ import { admissionChanges } from './admission.ts';
 import { changeAuthorities } from './authorities.ts';
 import { World } from './cluster-model.ts';
 import { chance, KeyedRandom, pick } from './draw.ts';
+import { isFindingSeed } from './findings.ts';
 import { checkForecast, manifestChanges } from './forecasts.ts';
 import { loginKinds } from './members.ts';
 import { isPolicySeed } from './network-policies.ts';
@@ -67,6 +68,8 @@ export type RunOptions = {
   readonly isShuffled?: boolean;
   /** Makes the cluster a replica, which a fifth of the fresh seeds are anyway. */
   readonly isReplica?: boolean;
+  /** Lets members find damage, as in a third of the fresh seeds. */
+  readonly hasFindings?: boolean;
   /** By default, the fresh seeds draw this, and the others have plain peers. */
   readonly peers?: PeerMode;
   /** Puts a fault into the operator's steps, to show that the checks find it. */
@@ -163,6 +166,8 @@ class Run {
     else if (seed >= 100_000 && seed % 7 === 3) this.world.set('image', oldImage);
     if (isPolicySeed(seed)) this.world.policies.begin(seededRandom(seed + 3));
     if (isQuotaSeed(seed)) this.world.quotas.begin(seededRandom(seed + 4));
+    if (options.hasFindings || isFindingSeed(seed))
+      this.world.findings.begin(seededRandom(seed + 5));
     if (peers === 'new') this.world.peers.useDefault();
     this.world.isLoadUneven = this.#chance(50);
     // This comes from the seed itself, so that it shifts no other draw.
@@ -211,6 +216,7 @@ class Run {
       this.#replica?.tick();
       world.policies.trouble();
       world.quotas.trouble();
+      world.findings.trouble();
       const isUnattended = this.#has.automatic && world.cluster.status?.recovery?.quorumLoss;
       if (this.#chance(20) && !isUnattended) this.person.follow(this.#chance(30));
       // A user deletes the trial's Job at an arbitrary point.

@@ -272,7 +272,9 @@ export class OldWorld extends World {
     if (pod && !pod.spec?.schedulingGates && !this.#failed.has(name) && !this.nodeOf(name)?.off)
       this.accuse(`removes ${name} before its pod has stopped`);
     const isShort = this.voters().filter((one) => one.id !== id).length < this.options.replicas;
-    const isSound = this.runs(id) && id !== this.store.corrupt;
+    // A damaged voter leaves before its successor joins, but only while no other is missing.
+    const mayLeave = this.findings.has(id) && this.voters().length >= this.options.replicas;
+    const isSound = this.runs(id) && id !== this.store.corrupt && !mayLeave;
     if (isShort && isSound && this.voters().some((one) => one.id === id))
       this.accuse(`leaves too few voters without ${name}`);
   }

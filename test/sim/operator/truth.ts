@@ -74,6 +74,7 @@ export function judgeStatus(world: World, status: EtcdClusterStatus, recalled = 
         world.isCaughtUp(one.id) &&
         !world.isLeaving(one.name) &&
         !isGivenUp(one) &&
+        !world.findings.has(one.id) &&
         !world.pods.get(one.name)?.ticksToReady,
     );
 
@@ -122,6 +123,7 @@ export function judgeStatus(world: World, status: EtcdClusterStatus, recalled = 
     const said = `${phase}; ${available?.message}; ${degraded?.message}`;
     world.blame(`says ${claim}, which is untrue (${said})`, ...factsBehind(claim));
   }
+  world.findings.judgeStatus(status);
   for (const news of isAsleep ? [] : newsOf(world)) {
     if (!textOf(status).includes(news))
       world.blame(`omits ${news}`, world.nodes.all.has(news) ? 'placement' : 'refusals');

@@ -269,6 +269,7 @@ export function streamOf(
     readonly storageWarnings?: readonly StorageWarning[];
     readonly dataFormat?: number;
     readonly outage?: OutageCause;
+    readonly damage?: string;
   } = {},
 ): ObservedStream {
   return {
@@ -279,6 +280,7 @@ export function streamOf(
       memberId: id,
       leader,
       ...(more.outage && { outage: more.outage }),
+      ...(more.damage && { damage: more.damage }),
       term: more.term ?? 2,
       lastTerm: more.lastTerm ?? 2,
       lastIndex: more.lastIndex ?? 100,

@@ -11,6 +11,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { EtcdClient } from '../etcd-client.ts';
 import { freePorts } from '../network/ports.ts';
 import { until } from '../until.ts';
@@ -197,6 +198,12 @@ export async function withUp(
   } finally {
     await up.close();
   }
+}
+
+/** The EtcdCluster's status, as `up` has last saved it. */
+export function statusOf(up: UpCluster): EtcdClusterStatus {
+  const text = readFileSync(join(up.folder, 'data/up-state.json'), 'utf8');
+  return (JSON.parse(text) as { readonly status: EtcdClusterStatus }).status;
 }
 
 export async function withClient<T>(

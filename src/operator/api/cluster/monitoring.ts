@@ -17,7 +17,7 @@ export const alertNames = [
   ...(['EtcdQuorumLost', 'EtcdQuorumAtRisk', 'EtcdMemberDown', 'EtcdNoLeader'] as const),
   ...(['EtcdFrequentElections', 'EtcdMetricsMissing', 'EtcdSlowDisk', 'EtcdQuotaFilling'] as const),
   ...(['EtcdClientsWaiting', 'EtcdClientsAtRisk', 'EtcdStoreOutgrowsVolume'] as const),
-  ...(['EtcdQuotaAlmostFull', 'EtcdQuotaExceeded'] as const),
+  ...(['EtcdQuotaAlmostFull', 'EtcdQuotaExceeded', 'EtcdStoreDamaged'] as const),
   ...(['EtcdPrefixNearlyFull', 'EtcdPrefixRefused', 'EtcdMembersDiffer'] as const),
   ...(['EtcdCertificateExpiring', 'EtcdCertificatesNotReady', 'EtcdBackupLate'] as const),
   ...(['EtcdBackupsFailing', 'EtcdNotFaultTolerant', 'EtcdMemberFenced'] as const),

@@ -3,6 +3,7 @@ import {
   duration,
   flag,
   integer,
+  list,
   object,
   openEnum,
   operatorDefault,
@@ -22,8 +23,9 @@ export const acceptLossAnnotation = 'etcd-ts.dev/accept-data-loss';
 const keepByDefault = '24h';
 
 const keepDamagedVolumeFor = duration(
-  'How long the claim of a member that was replaced for damaged data or repeated crashes ' +
-    `is kept: ${keepByDefault} by default, 0s to delete it at once.`,
+  'How long the volume of a member that was replaced for a differing hash, repeated crashes or ' +
+    `a dead node is kept: ${keepByDefault} by default, 0s to delete it at once. A volume in which ` +
+    'its member has found damage is kept until you delete it.',
 );
 
 const quorumLoss = object('When most voters have lost their volumes, and no restart can help.', {
@@ -76,7 +78,21 @@ export const recoveryStatus = reported('A permanent quorum loss, and the recover
   }).optional(),
 });
 
+const damagedStore = reported('', {
+  member: text('The member that has, or had, the store.'),
+  finding: text('What the member has found, in its own words.'),
+  keptVolume: text(
+    'The volume with that store, once the member has been replaced.',
+  ).exactOptional(),
+});
+
 export const recoveryFields = {
   spec: { recovery: recovery.exactOptional() },
-  status: { recovery: recoveryStatus.optional() },
+  status: {
+    recovery: recoveryStatus.optional(),
+    damagedStores: list(
+      'The stores in which members have found damage, until they pass a check or are deleted.',
+      damagedStore,
+    ).exactOptional(),
+  },
 };

@@ -1,5 +1,7 @@
 import type { ClientSummary } from '../../../base/reports/client-summary.ts';
 import type { OutageCause } from '../../../base/reports/outage.ts';
+import { printable } from '../../../base/text/printable.ts';
+import { shortened } from '../../../base/text/shortened.ts';
 
 /** The Failover.Observe stream to one member. */
 export type ObservedStream = {
@@ -34,8 +36,17 @@ export type FailoverReport = {
   readonly fullVolumeBytes?: number;
   /** Why the member cannot serve. */
   readonly outage?: OutageCause;
+  /** What the member has found damaged in its store. The text has passed `findingText`. */
+  readonly damage?: string;
   /** Whether the member's data is that of a replica. */
   readonly isReplica?: true;
   /** When the report was last known to hold; same clock as `nowMs`. */
   readonly receivedMs: number;
 };
+
+const FINDING_CHARS_MAX = 300;
+
+/** A finding may quote a client's key, and goes into the status, events and a metric's label. */
+export function findingText(said: string): string {
+  return shortened(printable(shortened(said, FINDING_CHARS_MAX)), FINDING_CHARS_MAX);
+}

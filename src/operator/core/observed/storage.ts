@@ -9,6 +9,8 @@ export type ObservedVolume = {
   readonly isRetained: boolean;
   /** When a retained volume expires; undefined if it is kept until a user deletes it. */
   readonly keptUntilMs?: number;
+  /** The finding for which it is retained. */
+  readonly damage?: string;
   /** Whether the volume is deleted with the cluster; undefined unless it is a claim. */
   readonly isOwned: boolean | undefined;
   /** The node that the volume was provisioned for, which is never updated. */

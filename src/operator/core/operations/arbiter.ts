@@ -7,7 +7,14 @@ import { isoSeconds, joinSentences } from '../../api/conditions.ts';
 import { type Action, event } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
 import { withKnownRefusals } from '../refusals.ts';
-import { hasQuorum, isHealthy, isServing, recordedVoters, voters } from '../state.ts';
+import {
+  hasQuorum,
+  isHealthy,
+  isOnlyDamaged,
+  isServing,
+  recordedVoters,
+  voters,
+} from '../state.ts';
 import { describeOutcome, type PlanInput, proceed, type StepOutcome } from '../step.ts';
 import { overdueRemedies } from './remedy.ts';
 import {
@@ -85,7 +92,7 @@ function canWait(entry: Entry): boolean {
 
 /**
  * The requests that cannot wait, and the scaling that follows from them. The others come in once
- * all members are healthy and nothing else has work to do.
+ * all members are healthy and undamaged, and nothing else has work to do.
  */
 function dueNow(input: PlanInput, wanted: readonly Entry[]): readonly Entry[] {
   const pressing = wanted.filter((entry) => !canWait(entry));
@@ -93,7 +100,7 @@ function dueNow(input: PlanInput, wanted: readonly Entry[]): readonly Entry[] {
   const urgent = [...pressing, ...scaling];
   const isAtRest =
     urgent.every(({ rank }) => rank === 'Last') &&
-    input.state.members.every((one) => isHealthy(one) || one.isRemoved);
+    input.state.members.every((one) => (isHealthy(one) && !one.damage) || one.isRemoved);
   if (!isAtRest) return urgent;
   return [...urgent, ...wanted.filter((entry) => canWait(entry) && !entry.window)];
 }
@@ -120,7 +127,9 @@ function contenders(input: PlanInput, due: readonly Entry[]): readonly Entry[] {
 function restartsLeavingMember({ state }: PlanInput, entry: Entry, due: readonly Entry[]): boolean {
   if (entry.kind !== 'Update' || entry.phase !== 'Starting') return false;
   if (state.members.some(({ verdict }) => verdict.cause === 'Scheduling')) return false;
-  const isUp = state.members.some((member) => member.name === entry.member && isServing(member));
+  const isUp = state.members.some(
+    (member) => member.name === entry.member && (isServing(member) || isOnlyDamaged(member)),
+  );
   return (
     isUp && due.some(({ needsSuccessor, member }) => needsSuccessor && member === entry.member)
   );

@@ -10,6 +10,7 @@ import { reschedulingBlocker } from '../scheduling.ts';
 import {
   hasQuorum,
   isHealthy,
+  isOnlyDamaged,
   isServing,
   type MemberState,
   ownMembers,
@@ -50,12 +51,12 @@ type Case = {
 /** Each check returns why the change must wait, and the first such reason counts. */
 const checks = {
   promote: [learnerIsHealthy, largerQuorumIsHealthy],
-  restart: [otherVotersAreHealthy, learnerHasProvedTemplate, nextPodHasNode],
+  restart: [quorumCanSpareDamaged, otherVotersAreHealthy, learnerHasProvedTemplate, nextPodHasNode],
   stop: [quorumSurvivesStop],
   /** A planned removal, which can wait until the cluster is whole. */
-  retire: [noFailedVoterStays, quorumSurvivesRemoval],
+  retire: [undamagedCopyStays, noFailedVoterStays, quorumSurvivesRemoval],
   /** The removal of a member that has failed. */
-  remove: [quorumSurvivesRemoval],
+  remove: [undamagedCopyStays, quorumSurvivesRemoval],
 } as const;
 
 /** Why the change must wait; undefined if it is safe now. */
@@ -135,6 +136,13 @@ function mayGrow(present: readonly MemberState[]): boolean {
   return reliableVotes(present) + 1 >= quorumOf(present.length + 1);
 }
 
+/** A running member serves its users and leases from memory, but needs their records to start. */
+function quorumCanSpareDamaged({ member, others }: Case): string | undefined {
+  if (!member.damage || member.isLearner || others.length >= quorumOf(others.length + 1))
+    return undefined;
+  return `${member.name} is not restarted: its store is damaged, so it may not start again`;
+}
+
 /** The operator never has two voters down, even if the quorum could spare them. */
 function otherVotersAreHealthy({ member, others }: Case): string | undefined {
   // Members that only a sidecar keeps unready do vote, and would wait for each other for ever.
@@ -192,8 +200,18 @@ function quorumSurvivesStop({ member, others }: Case): string | undefined {
 /** A serving voter does not leave while another is unhealthy, which may have to leave instead. */
 function noFailedVoterStays({ member, others }: Case): string | undefined {
   if (member.isLearner || !isServing(member)) return undefined;
-  const ill = others.find((one) => !isHealthy(one));
+  // Damaged voters would wait for each other.
+  const ill = others.find((one) => !isHealthy(one) && !(isOnlyDamaged(one) && member.damage));
   return ill && `waiting for ${ill.name} before removing a member`;
+}
+
+/** The others can be healed from the last undamaged voter, also if it is away for now. */
+function undamagedCopyStays({ member, others }: Case): string | undefined {
+  const isUndamaged = ({ damage, verdict }: MemberState) => !damage && verdict.hasData !== 'no';
+  if (member.isLearner || !isUndamaged(member) || others.some(isUndamaged)) return undefined;
+  return others.some(({ damage }) => damage)
+    ? `${member.name} is not removed: it has the only undamaged store`
+    : undefined;
 }
 
 function quorumSurvivesRemoval({ member, others }: Case): string | undefined {
@@ -212,9 +230,13 @@ export function isUnreadyBySidecar({ verdict: { state, cause }, report }: Member
   return state === 'Unready' && cause === 'Pod' && report !== undefined && !report.isLoading;
 }
 
-/** A voter that lags or is unready does vote, but no change relies on it. */
+/**
+ * A voter that lags or is unready does vote, but no change relies on it. A damaged one counts, or
+ * one undamaged voter could never heal two, nor a lost one leave beside a damaged one.
+ */
 function reliableVotes(members: readonly MemberState[]): number {
-  return healthyCount(members.filter(({ verdict }) => verdict.votes === 'yes'));
+  const voting = members.filter(({ verdict }) => verdict.votes === 'yes');
+  return voting.filter((one) => isHealthy(one) || isOnlyDamaged(one)).length;
 }
 
 export function healthyCount(members: readonly MemberState[]): number {

@@ -2,6 +2,7 @@
 
 import type { Reason } from '../../api/reasons.ts';
 import { type Action, event, type Permit, workloadNamed } from '../action.ts';
+import { hasUndamagedVoter } from '../damage.ts';
 import { reconcileLimits } from '../limits.ts';
 import {
   freeNames,
@@ -51,7 +52,10 @@ export function gated(
   if (change.kind === 'add' || !change.member.isLeader) return act(reason, actions);
   // A handover needs a login and a ready voter. A leader that is stopped also makes one by itself.
   const cannot =
-    state.isLoginRefused || voters(state).length === 1 || isUnreadyBySidecar(change.member);
+    state.isLoginRefused ||
+    voters(state).length === 1 ||
+    isUnreadyBySidecar(change.member) ||
+    !hasUndamagedVoter(state.members);
   const isStopped = change.kind === 'restart' || change.kind === 'stop';
   return cannot && isStopped
     ? act(reason, actions)
@@ -70,14 +74,14 @@ export function stopAll(
   );
 }
 
-/** The next leader is a healthy voter, preferably updated, with the most advanced log. */
+/** The next leader is a healthy, undamaged voter, preferably updated, with the most advanced log. */
 export function planLeaderTransfer(
   state: ClusterState,
   leader: MemberState,
   reason: Reason,
 ): StepOutcome {
   const [target] = voters(state)
-    .filter((member) => member !== leader && isHealthy(member))
+    .filter((member) => member !== leader && isHealthy(member) && !member.damage)
     .sort(
       (a, b) =>
         Number(b.isUpdated) - Number(a.isUpdated) ||
@@ -183,9 +187,13 @@ function catchUp(input: PlanInput, learner: MemberState, predecessor?: string): 
   const { name, workload, report, verdict, isUpdated } = learner;
   if (workload === undefined && !isLost(learner)) return start(input, learner, predecessor);
   if (!isHealthy(learner)) {
-    const wait = isUpdated && verdict.cause === undefined ? waitFor : blockedBy;
+    const wait = isUpdated && verdict.cause === undefined && !learner.damage ? waitFor : blockedBy;
     return wait('PromotingMember', `learner ${withReason(learner)}`);
   }
+  // Only its stream tells of a finding.
+  const stream = input.observed.streams.find(({ memberName }) => memberName === name);
+  if (stream && (stream.state.kind !== 'connected' || stream.podUid !== learner.pod?.uid))
+    return waitFor('PromotingMember', `learner ${name} has not reported on its store yet`);
   // As the second voter it could not restart without an outage.
   const mayRestart = gate(input, { kind: 'restart', member: learner }) === undefined;
   if (voters(input.state).length === 1 && mayRestart && isRestartDue(input, learner))

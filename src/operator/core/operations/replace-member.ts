@@ -6,7 +6,7 @@ import { reconcileLimits } from '../limits.ts';
 import { deletedNodeOf } from '../node-problem.ts';
 import { volumeHasData } from '../pod-state.ts';
 import { hasAntiAffinityConflict, isEligible, matches } from '../scheduling.ts';
-import { isHealthy, type MemberState, ownMembers, voters } from '../state.ts';
+import { isHealthy, isInMemory, type MemberState, ownMembers, voters } from '../state.ts';
 import type { PlanInput } from '../step.ts';
 import { withheldRemoval } from '../unsupported-members.ts';
 import { awaitEndpointSync } from './endpoint-sync.ts';
@@ -54,6 +54,8 @@ function holdsLastNode(input: PlanInput, member: MemberState): boolean {
   if (!learner?.isUpdated || learner.verdict.cause !== 'Scheduling') return false;
   if (voters(state).length < 3 || nowMs - learner.verdict.sinceMs < reconcileLimits.newNodeMsMax)
     return false;
+  // A damaged voter may exit at any write, so the quorum must not come to need it.
+  if (voters(state).some((one) => one !== member && one.damage)) return false;
   const terms = observed.volumeAffinities?.get(learner.volume?.id ?? '') ?? [];
   const rivals = [...(observed.nodes?.values() ?? [])]
     .filter((node) => isEligible(input, node) && matches(node, terms))
@@ -79,7 +81,7 @@ export function rebuildMember(
   why: string,
 ): OperationRequest {
   const outcome = gated(input, { kind: 'remove', member }, 'ReplacingMember', (permit) => [
-    ...keepDamagedVolume(input, member, why),
+    ...keepVolumeForAWhile(input, member, why),
     ...removal(input, member, `${why}; a new member replaces it`, permit),
   ]);
   const turn = withheldRemoval(input, member) ?? { phase: 'Leaving', outcome };
@@ -90,16 +92,21 @@ export function rebuildMember(
 const LATEST_MS = Date.UTC(9999, 11, 31);
 
 /**
- * Keeps a damaged member's claim for inspection. This must precede the removal, after which the
+ * Keeps a failed member's volume for inspection. This must precede the removal, after which the
  * member looks like one that was scaled away. A silent member with a retained volume counts as
- * lost, so an operator that is killed in between still removes it.
+ * lost, so an operator that is killed in between still removes it. A volume with a finding does not
+ * expire, and is retained after the removal.
  */
-function keepDamagedVolume(input: PlanInput, member: MemberState, why: string): readonly Action[] {
+function keepVolumeForAWhile(
+  input: PlanInput,
+  member: MemberState,
+  why: string,
+): readonly Action[] {
   const { cluster, nowMs } = input;
   const { name: memberName, volume } = member;
   const { recovery = defaultRecovery, storageSpec } = cluster.spec;
-  const isClaim = volume?.isOwned !== undefined;
-  if (!isClaim || !volumeHasData(member) || recovery.keepDamagedVolumeMs === 0) return [];
+  if (!volume || isInMemory(cluster) || member.damage || !volumeHasData(member)) return [];
+  if (recovery.keepDamagedVolumeMs === 0) return [];
   if (storageSpec.retentionPolicy.whenScaled === 'Retain') return [];
   // A claim whose node was deleted can be mounted nowhere. It stays until the cluster is whole.
   const keptMs = deletedNodeOf(input, member) === undefined ? recovery.keepDamagedVolumeMs : 0;

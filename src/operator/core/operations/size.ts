@@ -46,7 +46,9 @@ export function sizeRequests(
     free.find((one) => isDown(input, one) && !(isExchanging && mayNeedNewTemplate(one))) ??
     (isExchanging
       ? undefined
-      : (free.find((one) => !isServing(one)) ?? free.find((one) => !one.isUpdated) ?? free[0]));
+      : (free.find((one) => !isServing(one) || one.damage) ??
+        free.find((one) => !one.isUpdated) ??
+        free[0]));
   return surplus === undefined ? [] : shrink(surplus, `the cluster is scaled to ${size}`);
 }
 

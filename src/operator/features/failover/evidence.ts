@@ -73,14 +73,17 @@ export function leaderSilenceMs(report: FailoverReport, nowMs: number): number {
 
 /**
  * Chooses the survivor with the most up-to-date log (raft paper section 5.4.1: last term, then last
- * index), since it could refuse its vote to any other. Ties go to the lower member id, so that two
- * operators would choose the same one.
+ * index), since it could refuse its vote to any other. Ties go to an undamaged one, and then to
+ * the lower member id, so that two operators would choose the same one.
  */
 export function chooseCandidate<T extends { readonly report: FailoverReport }>(
   survivors: readonly T[],
 ): T | undefined {
   return survivors.toSorted(
     ({ report: a }, { report: b }) =>
-      b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex || Number(a.memberId - b.memberId),
+      b.lastTerm - a.lastTerm ||
+      b.lastIndex - a.lastIndex ||
+      Number(!b.damage) - Number(!a.damage) ||
+      Number(a.memberId - b.memberId),
   )[0];
 }

@@ -12,6 +12,7 @@ import {
   isHealthy,
   isLost,
   isMoving,
+  isOnlyDamaged,
   type MemberState,
 } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
@@ -189,8 +190,10 @@ function identityStatus({ tls }: ClusterState, { identity, listed }: MemberState
   return { peerURL: isSecured ? securedUrl(peerUrl) : peerUrl, clientURL, workload };
 }
 
-/** `Disk` is for people only: a disk may recover, so the operator treats the member as unready. */
-function causeOf({ verdict, outage, report }: MemberState): Pick<MemberStatus, 'cause'> {
+/** `Disk`, and `Data` for a finding, are for people only: the operator treats the member as unready. */
+function causeOf(member: MemberState): Pick<MemberStatus, 'cause'> {
+  const { verdict, outage, report } = member;
+  if (isOnlyDamaged(member)) return { cause: 'Data' };
   const hangs = outage === 'LogStalled' && report?.isLoading !== true;
   const cause = hangs && (verdict.cause ?? 'Network') === 'Network' ? 'Disk' : verdict.cause;
   return cause === undefined ? {} : { cause };

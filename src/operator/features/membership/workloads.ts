@@ -10,7 +10,7 @@ import {
 } from '../../core/operations/request.ts';
 import { unfinishedOperation } from '../../core/operations/size.ts';
 import { isStuckTerminating } from '../../core/pod-state.ts';
-import { keptMembers } from '../../core/state.ts';
+import { isInMemory, keptMembers } from '../../core/state.ts';
 import {
   act,
   meetsPreconditions,
@@ -80,16 +80,16 @@ function planCleanup({ cluster, state, nowMs }: PlanInput): StepOutcome {
       event('Normal', 'WorkloadDeleted', message),
     ]);
   }
-  for (const { name, workload, pod, volume } of removed) {
+  for (const { name, workload, pod, volume, damage } of removed) {
     const isLeft = volume !== undefined && volume.state !== 'deleting';
     // Kubernetes holds a deleted claim until its pod has ended. Releasing it now applies
     // `whenScaled` even if the cluster is deleted while the pod is still stopping.
-    if (isLeft && volume.isOwned !== undefined) return release(cluster, volume);
+    if (isLeft && volume.isOwned !== undefined) return release(cluster, volume, damage);
     if (workload !== undefined) return waitFor('RemovingMember', `${name} is being deleted`);
     // Memory: the volume is the pod itself and goes with it. A dead node never confirms the end.
     if (volume && pod && !isStuckTerminating(pod, nowMs))
       return waitFor('RemovingMember', `the process of ${name} is stopping`);
-    if (isLeft) return release(cluster, volume);
+    if (isLeft) return release(cluster, volume, damage);
   }
   return proceed;
 }
@@ -98,7 +98,16 @@ function planCleanup({ cluster, state, nowMs }: PlanInput): StepOutcome {
  * Only a member that the operator has removed itself is known to have held this cluster's data. Any
  * other may be missing from the list because the cluster has gone back to older data.
  */
-function release({ spec, status }: EtcdCluster, volume: ObservedVolume): StepOutcome {
+function release(cluster: EtcdCluster, volume: ObservedVolume, damage?: string): StepOutcome {
+  const { spec, status } = cluster;
+  // A finding may be a bug of ours, and the store may have records that the others lack later.
+  if (damage !== undefined && volume.state !== 'lost' && !isInMemory(cluster)) {
+    const message = `the volume of ${volume.memberName} is kept until you delete it: ${damage}`;
+    return act('RemovingMember', [
+      { kind: 'retain-volume', ...volumeNamed(volume), damage },
+      event('Normal', 'VolumeRetained', message),
+    ]);
+  }
   if (spec.storageSpec.retentionPolicy.whenScaled === 'Retain' && volume.state !== 'lost')
     return act('RemovingMember', retention(volume));
   const wasRemoved = operationsIn(status).some(

@@ -36,6 +36,7 @@ export function alertRules(cluster: EtcdCluster, spec: MonitoringSpec) {
     ...quorumAlerts(series, cluster),
     ...leaderAlerts(series),
     ...storeAlerts(series),
+    ...damageAlerts(series),
     ...volumeAlerts(series, cluster),
     ...clientAlerts(series),
     ...deadlineAlerts(series),
@@ -208,6 +209,20 @@ function storeAlerts({ member, quota, used, p99 }: Series) {
       for: '2m',
       severity: 'critical',
       says: 'has members whose data differ',
+    },
+  } satisfies Alerts;
+}
+
+/** A replacement may be over between two scrapes, so the alert lasts while the volume is kept. */
+function damageAlerts({ member, operator }: Series) {
+  const known = `last_over_time(${operator(clusterMetricNames.damagedStore)}[5m])`;
+  const own = `max by (member) (${member('etcd_ts_store_damaged')}) > 0`;
+  return {
+    EtcdStoreDamaged: {
+      expr: `max by (member, finding) (${known}) or on (member) ${own}`,
+      for: '1m',
+      severity: 'warning',
+      says: 'has found damage in the store of {{ $labels.member }}{{ with $labels.finding }}: {{ printf "%q" . }}{{ end }}',
     },
   } satisfies Alerts;
 }

@@ -83,7 +83,7 @@ function objectsWith(spec: object, status?: object) {
 
 test('a cluster that never was a replica keeps its alerts and dashboard byte for byte', () => {
   // Renew these only with a change that is meant for every cluster.
-  const digests = ['396b44639984e24d', '1d2a30de39034f03'];
+  const digests = ['6277e94e0b94e921', '1d2a30de39034f03'];
   const digestOf = (text: string) => createHash('sha256').update(text).digest('hex').slice(0, 16);
   for (const fields of [{}, { replica: undefined }])
     assert.deepEqual(objectsWith(fields, fields).map(digestOf), digests);

@@ -5,6 +5,7 @@ export const clusterMetricNames = Object.freeze({
   condition: 'etcd_ts_operator_cluster_condition',
   warning: 'etcd_ts_operator_cluster_warning',
   clientAtRisk: 'etcd_ts_operator_cluster_client_at_risk',
+  damagedStore: 'etcd_ts_operator_cluster_damaged_store',
   backupDue: 'etcd_ts_operator_cluster_backup_due_timestamp_seconds',
   certificateExpiry: 'etcd_ts_operator_cluster_certificate_expiry_timestamp_seconds',
   certificateOverdue: 'etcd_ts_operator_cluster_certificate_overdue_timestamp_seconds',

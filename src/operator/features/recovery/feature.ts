@@ -23,12 +23,14 @@ import { upgradeRemedy, withheldRecovery } from '../../core/unsupported-members.
 import { awaitQuorum } from '../../core/waits.ts';
 import type { Feature } from '../../feature.ts';
 import { disarm } from '../../member-client/member-actions.ts';
+import { reportDamage } from './damage-report.ts';
 import { disarmAlarms } from './disarm-alarms.ts';
 import { unresponsiveMembers } from './lost-quorum.ts';
 import { deleteExpiredVolume, rebuildFailed } from './rebuild-failed.ts';
 import { recoverQuorum } from './recover-quorum.ts';
 import { clientNotice } from './recovered-revision.ts';
 import { mayRestart, recoveryOf } from './recovery.ts';
+import { replaceDamaged } from './replace-damaged.ts';
 
 const report: Reporter = (input, _, soFar) => {
   const status = recoveryStatusOf(input, isoSeconds(input.nowMs));
@@ -112,7 +114,8 @@ function lossAdvice(input: PlanInput, loss: QuorumLossStatus): Cause {
   const { cluster, settings } = input;
   const { survivor, lostMembers, revision, phase, confirmation } = loss;
   const what = `the quorum is permanently lost: the data of ${lostMembers.join(', ')} is gone`;
-  const rest = `the data of ${survivor} (revision ${revision})`;
+  const isDamaged = input.state.members.some(({ name, damage }) => name === survivor && damage);
+  const rest = `the ${isDamaged ? 'damaged ' : ''}data of ${survivor} (revision ${revision})`;
   const lost = (more: string): Cause => ({ reason: 'QuorumLost', message: `${what}${more}` });
   if (phase === 'Recovering') return lost(`; recovering from ${rest}`);
   if (!mayRestart(input, survivor)) {
@@ -163,8 +166,8 @@ function costOf(input: PlanInput, loss: DataLossStatus): Cause {
 
 export const recovery: Feature = {
   subReconcilers: [disarmAlarms, deleteExpiredVolume],
-  requests: [recoverQuorum, rebuildFailed, awaitSurvivors],
-  reports: [report],
+  requests: [recoverQuorum, rebuildFailed, replaceDamaged, awaitSurvivors],
+  reports: [report, reportDamage],
   io: ({ members }) => ({
     execute: { 'disarm-corrupt': (action) => disarm(action, AlarmType.CORRUPT, members.clientOf) },
   }),

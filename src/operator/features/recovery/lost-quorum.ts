@@ -9,7 +9,7 @@ import { numerically } from '../../resources/names.ts';
 export type LostQuorum = {
   readonly voterCount: number;
   readonly lost: readonly string[];
-  /** The member with the most advanced log. */
+  /** The member with the most advanced log; among equals, one without a finding. */
   readonly best: string;
   /** The end of that log, which identifies this loss: no later log of the cluster ends there. */
   readonly logEnd: LogEnd;
@@ -48,7 +48,9 @@ function assess(state: ClusterState, cluster: EtcdCluster) {
     const logEnd = logEndOf(member);
     return logEnd === undefined ? [] : [{ member, logEnd }];
   });
-  living.sort((a, b) => compare(b.logEnd, a.logEnd));
+  living.sort(
+    (a, b) => compare(b.logEnd, a.logEnd) || Number(!b.member.damage) - Number(!a.member.damage),
+  );
   // An old member of a takeover shows only its commit index, and cannot be restarted alone.
   const best = living.find(({ member }) => !member.old);
   if (!best || living.some(({ member, logEnd }) => member.old && logEnd.index > best.logEnd.index))

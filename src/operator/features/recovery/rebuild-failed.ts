@@ -3,26 +3,34 @@ import { describeProblem } from '../../core/member-reason.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
 import { rebuildMember } from '../../core/operations/replace-member.ts';
 import { requester } from '../../core/operations/request.ts';
-import { awaitsRestart, isCrashLooping, lastExitReason } from '../../core/pod-state.ts';
+import {
+  awaitsRestart,
+  isCrashLooping,
+  lastExitReason,
+  volumeHasData,
+} from '../../core/pod-state.ts';
 import { isLost, type MemberState, managedMembers, voters } from '../../core/state.ts';
 import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
+import { heldForRepeats } from './replace-damaged.ts';
 
 /** Replaces a member whose data is lost or unusable by one with a new ID on a new disk. */
 export const rebuildFailed = requester({ order: 'Data', needs: ['quorum'] }, (input) =>
   managedMembers(input.state).flatMap((member) => {
     const why = isLost(member) ? describeProblem(member) : lastingCrashOf(input, member);
-    return why === undefined
-      ? []
-      : [rebuildMember(input, member, member.verdict.cause ?? 'Data', why)];
+    if (why === undefined) return [];
+    const held = member.damage && volumeHasData(member) && heldForRepeats(input, member);
+    return [held || rebuildMember(input, member, member.verdict.cause ?? 'Data', why)];
   }),
 );
 
-/** Deletes a kept claim that has expired. It waits until every member is healthy. */
+/** Deletes a kept volume that has expired. It waits until every member is healthy. */
 export const deleteExpiredVolume = subReconciler(
   { order: 'Volumes', needs: ['quorum'] },
   ({ cluster, observed, state, nowMs }) => {
     if (healthyCount(voters(state)) < Math.max(cluster.spec.size, voters(state).length))
       return proceed;
+    // It may be the only undamaged copy.
+    if (state.members.some(({ damage }) => damage)) return proceed;
     // A member that has returned before its removal votes on its kept claim.
     const expired = observed.volumes
       .filter(({ memberName }) => !state.list?.some(({ name }) => name === memberName))

@@ -277,7 +277,7 @@ const rows: readonly Row[] = [
     'a member that says DamagedData leaves etcd',
     three,
     { ...healthy3, 'main-1': unreadable },
-    'retain-volume main-1, remove-member main-1',
+    'remove-member main-1',
   ],
   [
     'a member whose store differs from those of a quorum leaves etcd',

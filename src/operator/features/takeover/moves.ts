@@ -21,6 +21,7 @@ import {
   firstBy,
   isHealthy,
   isLost,
+  isOnlyDamaged,
   type MemberState,
   ownMembers,
   voters,
@@ -337,8 +338,9 @@ function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Mov
   const claims = prepareClaims(progress, next);
   if (member?.listed === undefined) {
     if (pod !== undefined) return stop(progress, undefined, pod);
+    // A damaged member of ours leaves only once no voter is missing.
     return (
-      hindered(progress, blockerOf(progress)) ??
+      hindered(progress, blockerOf(progress, isOnlyDamaged)) ??
       move('Joining', claims ?? addLearner(progress, name, peerUrl, 'GivingBack'))
     );
   }

@@ -170,9 +170,12 @@ function reachedPhase(progress: Progress): Phase | undefined {
   return phase === 'Leaving' && !hasNew ? 'GivenBack' : undefined;
 }
 
-/** Names an old pod that should serve and does not, or any unhealthy voter. */
-export function blockerOf(progress: Progress): string | undefined {
-  const ill = voters(progress.state).find((one) => !isHealthy(one));
+/** Names an old pod that should serve and does not, or any unhealthy voter that is not exempt. */
+export function blockerOf(
+  progress: Progress,
+  isExempt?: (voter: MemberState) => boolean,
+): string | undefined {
+  const ill = voters(progress.state).find((one) => !isHealthy(one) && !isExempt?.(one));
   return oldMemberBlockerOf(progress) ?? (ill && withReason(ill));
 }
 
