@@ -8,7 +8,7 @@ import {
 } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
-import { changeStoredBytes } from '../../support/storage/damage.ts';
+import { miswrite } from '../../support/storage/miswrite.ts';
 import { until } from '../../support/until.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
@@ -28,7 +28,7 @@ async function damage(
   // A follower may lag; a linearizable read waits until it has applied the writes.
   await cluster.client(member).get('key19');
   await member.stop();
-  changeStoredBytes(member, 'what-was-stored-7', 'what-was-sTored-7');
+  await miswrite(member, 'what-was-stored-7', 'what-was-sTored-7');
   await cluster.restart(member);
   await cluster.lead(leader);
 }
@@ -143,7 +143,7 @@ for (const [name, kinds, corrupted] of [
       assert.match(damaged.logText(), /found different hash values from remote peer/);
       await sound.stop();
       const earlierLog = sound.logText();
-      changeStoredBytes(damaged, 'what-was-sTored-7', 'what-was-stored-7');
+      await miswrite(damaged, 'what-was-sTored-7', 'what-was-stored-7');
       damaged.start(cluster.initialCluster(), 'new');
       await cluster.restart(sound);
       await damaged.ready();

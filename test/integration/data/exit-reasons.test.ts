@@ -19,7 +19,7 @@ import type { MemberFacts } from '../../../src/operator/core/state.ts';
 import type { StepInput } from '../../../src/operator/core/step.ts';
 import { type MemberConfig, MemberProcess } from '../../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
-import { changeStoredBytes } from '../../support/storage/damage.ts';
+import { miswrite } from '../../support/storage/miswrite.ts';
 import { until } from '../../support/until.ts';
 
 const kind = 'etcd-ts';
@@ -214,7 +214,7 @@ test('a member that fails the initial corruption check says DamagedData', (t) =>
     await fill(cluster, member);
     await cluster.assertSameState();
     await member.stop();
-    changeStoredBytes(member, 'stored-7-value', 'sTored-7-value');
+    await miswrite(member, 'stored-7-value', 'sTored-7-value');
     const checking = changed(member, { flags: ['--feature-gates=InitialCorruptCheck=true'] });
     const exit = await exitOf(checking, cluster.initialCluster());
     assertCode(exit, 'DamagedData', /data inconsistency/);

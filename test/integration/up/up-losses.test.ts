@@ -14,7 +14,7 @@ import {
   type UpMember,
   withUp,
 } from '../../support/processes/up-cluster.ts';
-import { changeStoredBytes } from '../../support/storage/damage.ts';
+import { miswrite } from '../../support/storage/miswrite.ts';
 import { until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
@@ -25,7 +25,7 @@ const spec = [
 ];
 const stored = 'what-was-stored';
 
-const damages: Readonly<Record<string, (member: UpMember) => void>> = {
+const damages: Readonly<Record<string, (member: UpMember) => unknown>> = {
   'a volume is gone': ({ dataDir }) => rmSync(dirname(dataDir), { recursive: true }),
   'a volume is empty': ({ dataDir }) => rmSync(dataDir, { recursive: true }),
   'a log is unreadable': ({ dataDir }) => {
@@ -36,7 +36,7 @@ const damages: Readonly<Record<string, (member: UpMember) => void>> = {
   },
   'a store differs': ({ name, dataDir }) => {
     const member = { name, isRunning: false, config: { kind: 'etcd-ts', dataDir } as const };
-    changeStoredBytes(member, stored, 'what-was-sTored');
+    return miswrite(member, stored, 'what-was-sTored');
   },
 };
 
@@ -121,10 +121,10 @@ async function loseEverything(up: UpCluster): Promise<void> {
 }
 
 /** Stops everything, causes the loss and starts again. Returns the status from before. */
-async function afterStop(up: UpCluster, cause: (members: readonly UpMember[]) => void) {
+async function afterStop(up: UpCluster, cause: (members: readonly UpMember[]) => unknown) {
   const [before, { members }] = [statusOf(up), up.status()];
   await up.stop();
-  cause(members);
+  await cause(members);
   await up.run([]);
   return before;
 }

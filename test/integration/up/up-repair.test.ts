@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { encodeCompactionRequest } from '../../../src/proto/generated/etcdserverpb.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { type UpCluster, withClient, withUp } from '../../support/processes/up-cluster.ts';
-import { changeStoredBytes } from '../../support/storage/damage.ts';
+import { miswrite } from '../../support/storage/miswrite.ts';
 import { until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
@@ -114,7 +114,7 @@ for (const [check, option] of [
         await up.stop();
         const config = { kind: 'etcd-ts', dataDir: victim.dataDir } as const;
         const damaged = { name: victim.name, isRunning: false, config };
-        changeStoredBytes(damaged, 'what-was-stored', 'what-was-sTored');
+        await miswrite(damaged, 'what-was-stored', 'what-was-sTored');
         await up.run([]);
         if (option.includes('compact')) await compactOnce(up);
         await until('another member in its place', async () => {

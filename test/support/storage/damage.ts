@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { MemberConfig, MemberProcess } from '../processes/member-process.ts';
 
-type DamagedMember = Pick<MemberProcess, 'name' | 'isRunning'> & {
+export type DamagedMember = Pick<MemberProcess, 'name' | 'isRunning'> & {
   readonly config: Pick<MemberConfig, 'kind' | 'dataDir'>;
 };
 

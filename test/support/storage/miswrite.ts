@@ -5,11 +5,12 @@ import { silentLog } from '../../../src/base/log.ts';
 import { openStore } from '../../../src/etcd/storage/backend/checksums/open-store.ts';
 import { DataDir } from '../../../src/etcd/storage/data-dir/data-dir.ts';
 import { nodeDisk } from '../../../src/etcd/storage/file-system/node-disk.ts';
-import type { MemberProcess } from '../processes/member-process.ts';
+import { changeStoredBytes, type DamagedMember } from './damage.ts';
 
 /** Replaces `before` with `after`, which has the same length, in the keys' history and in roles. */
-export async function miswrite(member: MemberProcess, before: string, after: string) {
+export async function miswrite(member: DamagedMember, before: string, after: string) {
   assert.ok(!member.isRunning && before.length === after.length);
+  if (member.config.kind === 'etcd') return changeStoredBytes(member, before, after);
   const dir = await new DataDir(member.config.dataDir, '').currentState(nodeDisk);
   const store = await openStore({ dir, disk: nodeDisk, log: silentLog });
   try {
