@@ -11,7 +11,7 @@ import { capacityUnder } from '../scheduling/memory-account.ts';
 import type { Sharing } from '../scheduling/sharing.ts';
 import { createSharing } from '../scheduling/sharing.ts';
 import { quotaNotices } from '../state/alarm/quota.ts';
-import { recordFirstRevision } from '../state/first-revision.ts';
+import { readFirstRevision, recordFirstRevision } from '../state/first-revision.ts';
 import { LiveState } from '../state/live-state.ts';
 import { readLogIdentity, recordLogIdentity } from '../state/log-identity.ts';
 import { StateMeter } from '../state/state-meter.ts';
@@ -111,10 +111,12 @@ export async function openMember(
   for (const folder of [dir.state, dir.snap, dir.wal]) await anchored?.anchor(folder);
   recordLogIdentity(state.current.backend, booted.wal.metadata);
   await recordFirstRevision(state.current, booted);
+  // It is read only here, so that damage to its record cannot break the peers' connections.
+  const firstRevision = state.current.backend.read(readFirstRevision);
   auth.simpleTokens.ignoreUpTo(booted.entries.at(-1)?.index ?? booted.snapshotIndex);
   const copied = await CopiedStore.open(dir, disk, () => state.current.backend.dir);
-  const opened = { dir, lock, security, state, auth, boot: booted, origin, metrics, storage };
-  return { config, log, environment, contention, copied, ...opened };
+  const opened = { dir, lock, security, state, auth, origin, metrics, storage, contention, copied };
+  return { config, log, environment, boot: { ...booted, firstRevision }, ...opened };
 }
 
 function openSharing(

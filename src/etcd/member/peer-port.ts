@@ -21,7 +21,6 @@ import type {
   PeerTransport,
 } from '../consensus/peer/transport.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
-import { readFirstRevision } from '../state/first-revision.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { versionForPeers } from '../state/membership/etcd-version.ts';
 import type { Member } from '../state/membership/member.ts';
@@ -49,7 +48,7 @@ export function createPeerPort(opened: OpenedMember, owner: PortOwner): PeerTran
       clusterId: boot.clusterId,
       serverVersion: servedEtcdVersion,
       advertisePeerUrls: config.initialAdvertisePeerUrls,
-      firstRevision: () => state.current.backend.read(readFirstRevision),
+      firstRevision: () => boot.firstRevision,
       isReplica: () => state.current.replica.isActive,
     },
     handlers: new MemberPeerHandlers(opened, owner),

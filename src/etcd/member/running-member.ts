@@ -8,7 +8,6 @@ import type { Config } from '../config/config.ts';
 import type { PeerTransport } from '../consensus/peer/transport.ts';
 import { ReplicatedLog } from '../consensus/replicated-log.ts';
 import type { AuthStore } from '../state/auth/auth-store.ts';
-import { readFirstRevision } from '../state/first-revision.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { versionText } from '../state/membership/etcd-version.ts';
 import { readStorageVersion } from '../state/membership/storage-version.ts';
@@ -208,8 +207,8 @@ export class RunningMember implements Participant {
   /** A member with a fresh log stays out of raft until its peers confirm that it never ran before. */
   async #takePart(): Promise<void> {
     const { gate, clock, replicatedLog } = this;
-    const { boot, state, dir, security } = this.#opened;
-    const firstRevision = state.current.backend.read(readFirstRevision);
+    const { boot, dir, security } = this.#opened;
+    const { firstRevision } = boot;
     const heard = awaitPeerApproval({
       claimed: { ...boot, firstRevision, members: replicatedLog.members(), dataDir: dir.root },
       gate,

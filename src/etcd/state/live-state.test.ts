@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -10,7 +10,7 @@ import { confChangeEntry, requestEntry } from '../../../test/support/member/stat
 import { utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { noProgress } from '../../base/progress.ts';
-import { LoadingError } from '../../proto/errors.ts';
+import { DamageError, LoadingError } from '../../proto/errors.ts';
 import {
   decodeRangeRequest,
   encodeRangeRequest,
@@ -22,6 +22,7 @@ import { stringifyBigJson } from '../../proto/ids.ts';
 import { limits } from '../config/limits.ts';
 import { checkTables } from '../db/damage/check-tables.ts';
 import { Findings } from '../db/damage/findings.ts';
+import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
 import { nodeDisk } from '../storage/file-system/node-disk.ts';
 import { openBbolt } from '../storage/snap/bbolt-reader.ts';
@@ -293,6 +294,41 @@ test('a load that can never end says so in the words that the operator acts on',
   });
   await Promise.all([state.close(), leader.close()]);
 });
+
+test('a load that meets a damaged outline ends as damaged data', async (t) => {
+  const leader = await newPlace(t).open();
+  put(leader, 'a', '1');
+  const place = newPlace(t);
+  const state = await place.open();
+  await state.install(snapshotAt(await transfer(leader, place.dir)), nothing);
+  state.current.backend.fence({ bucket: 'meta', from: new Uint8Array(0), to: undefined });
+  await assert.rejects(state.load(nothing), { exitReason: 'DamagedData' });
+  await Promise.all([state.close(), leader.close()]);
+});
+
+for (const [damaged, isMisleading] of [
+  ['key-9', true],
+  ['key-4', false],
+] as const) {
+  const claim = isMisleading ? 'out of order costs its page' : 'in order costs only itself';
+  test(`a damaged key of the index that is ${claim}`, async (t) => {
+    const place = newPlace(t, { storeCheckMs: 86_400_000 });
+    const first = await place.open();
+    for (const number of [0, 1, 3, 5, 7]) put(first, `key-${number}`, 'value');
+    const path = join(first.current.backend.dir, dataName);
+    await first.close();
+    // In the history, a key follows its tag and length.
+    const file = readFileSync(path, 'latin1').replaceAll(/(?<!\n.)key-3/g, damaged);
+    writeFileSync(path, file, 'latin1');
+    const state = await place.open();
+    assert.match(state.damage.finding ?? '', /does not match its checksum/);
+    if (isMisleading) {
+      assert.throws(() => put(state, 'key-0', 'new'), DamageError);
+      await assert.rejects(state.openDatabase(), DamageError);
+    } else assert.equal(get(state, 'key-0'), 'value');
+    await state.close();
+  });
+}
 
 test('the estimate also covers a store whose keys outgrow the bulk load', async (t) => {
   const leader = await newPlace(t).open();

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { exitError } from '../../base/reports/exit-reason.ts';
-import { EtcdError, LoadingError } from '../../proto/errors.ts';
+import { DamageError, EtcdError, LoadingError } from '../../proto/errors.ts';
 import type { Snapshot } from '../../proto/generated/raftpb.ts';
 import type { Backend } from '../storage/backend/backend.ts';
 import { indexOfState } from '../storage/data-dir/data-dir.ts';
@@ -209,6 +209,7 @@ export class LiveState {
       await this.#replace(dir.statePath(index), (file) => file, mend, replaced);
     } catch (cause) {
       if (this.#closing.signal.aborted) return false;
+      if (cause instanceof DamageError) throw cause;
       const path = dir.receivedDatabase(index);
       const isLost = cause instanceof BboltCorruptError || !(await disk.exists(path));
       const advice = isLost

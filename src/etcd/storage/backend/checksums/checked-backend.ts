@@ -1,3 +1,5 @@
+import { emptyBytes } from '../../../../base/bytes.ts';
+import { DamageError } from '../../../../proto/errors.ts';
 import {
   type Bucket,
   type Changes,
@@ -74,8 +76,17 @@ class CheckedBackend implements Store {
     });
   }
 
+  /** Nothing can be appended to a history whose last key has grown, so a failure looks at that. */
   commit(parts: Iterable<Changes>, isWhole?: boolean): Promise<void> {
-    return this.#below.commit(sealParts(parts, this.#below.latest), isWhole);
+    return this.#below.commit(sealParts(parts, this.#below.latest), isWhole).catch((error) => {
+      try {
+        const last = { reverse: true, limit: 1, keysOnly: true };
+        Array.from(this.latest.range('history', emptyBytes, undefined, last));
+      } catch (cause) {
+        if (cause instanceof DamageError) throw cause;
+      }
+      throw error;
+    });
   }
 
   /** A copy that meets damage fails. It cannot read a second time, so a walk follows. */

@@ -1,4 +1,5 @@
 import { statfsSync } from 'node:fs';
+import { StatusError } from '../../../../proto/errors.ts';
 import { blockBytes } from '../../file-system/volume-space.ts';
 import { dataName } from './prepare-file.ts';
 
@@ -12,6 +13,8 @@ export function isLmdbDamage(error: unknown): boolean {
 
 /** Adds context to lmdb's numeric errors, which say only "I/O error" for a full or broken disk. */
 export function maybeWriteFailure(dir: string, cause: unknown): Error | undefined {
+  // A transaction may also end with an error for a client, whose gRPC code is a number too.
+  if (cause instanceof StatusError) return undefined;
   if (typeof (cause as { code?: unknown }).code !== 'number') return undefined;
   const stats = statfsSync(dir);
   const room = `the disk has ${stats.bavail * blockBytes(stats)} bytes free`;

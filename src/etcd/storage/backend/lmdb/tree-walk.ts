@@ -201,8 +201,9 @@ export class TreeWalk {
     }
     tree.counts.leafPages += 1;
     tree.counts.entries += count;
-    // A damaged key is out of order too. It has its finding, and must not cost its whole page.
-    const problem = isEachIntact ? orderProblem(page, leaf) : undefined;
+    // A damaged key has its finding, and costs its page only in the index. There it also misleads
+    // the searches of commits, which then put sound records where reads do not find them.
+    const problem = isEachIntact || tree.name === 'index' ? orderProblem(page, leaf) : undefined;
     if (problem === undefined) return;
     const isSeenByReads = this.#tally !== undefined && !isInline(tree.name);
     this.#lose(leaf, damage('page', number, problem), page, !isSeenByReads);
