@@ -133,8 +133,8 @@ function damaged(view: ClusterView, member: MemberView): Finding {
   const isSound = (other: MemberView): boolean => !other.isLearner && !isDamaged(other);
   if (!view.members.some(isSound)) {
     const next =
-      'no voter has a sound copy: restore a backup, or copy the keys that can still be read ' +
-      'to a new cluster; a call that needs a damaged record names its key';
+      'no voter has a sound copy: restore a backup, or save what can be read with "etcd-ts ' +
+      'backup export", stop the member and run "etcd-ts db check"; see docs/damaged-data.md';
     return { what, next };
   }
   const next =
