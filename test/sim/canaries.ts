@@ -51,6 +51,14 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
   'counted-compaction': [['mvcc/store.ts', 'this.usage?.compacted(job.to);', '']],
   // A prefix is scanned between the slices of an entry, and so counts keys that are deleted.
   'counted-slices': [['service/prefix-quotas.ts', 'store.longWrite !== undefined', 'false']],
+  // With --damage. A record that a lookup finds is served unverified.
+  'verified-reads': [
+    [
+      'checksums/checked-txn.ts',
+      'isIntact(bucket, keyCrcOf(key), place.bytes, place.start, place.end)',
+      'true',
+    ],
+  ],
   // With --failover. The suspicion timeout does not follow the delays that members see.
   'suspicion-timeout': [['consensus/suspicion-timeout.ts', 'if (value <= 0 || ', 'if (true || ']],
   // Every member that suspects the leader grants every pre-vote.

@@ -99,16 +99,22 @@ export class Chores {
     if (learner !== undefined) {
       await this.#client.call(node, MemberPromote, { ID: learner.id });
     } else if (learners !== undefined && nodes.length < world.pick([4, 5])) {
-      const invited = this.#cluster.newNode(false);
-      this.#invited.push(invited);
-      await this.#client.call(node, MemberAdd, { peerURLs: [invited.url], isLearner: true });
+      await this.invite(node, this.#cluster.newNode(false));
     } else if (learners !== undefined) {
-      const leaving = world.pick(nodes);
-      leaving.mayBeRemoved = true;
-      await this.#client.call(node, MemberRemove, { ID: leaving.id });
+      await this.remove(node, world.pick(nodes));
     }
     await this.learnMembers(world.pick(nodes));
     this.#isChangingMembers = false;
+  }
+
+  async invite(asked: Node, invited: Node): Promise<void> {
+    if (!this.#invited.includes(invited)) this.#invited.push(invited);
+    await this.#client.call(asked, MemberAdd, { peerURLs: [invited.url], isLearner: true });
+  }
+
+  async remove(asked: Node, leaving: Node): Promise<void> {
+    leaving.mayBeRemoved = true;
+    await this.#client.call(asked, MemberRemove, { ID: leaving.id });
   }
 
   /** Starts the nodes that have become members. Returns the learners; undefined without an answer. */

@@ -9,7 +9,7 @@ import {
   type UnaryRpc,
 } from '../../src/etcd/transport/rpc.ts';
 import { callCanceled } from '../../src/etcd/transport/status.ts';
-import { isEtcdError } from '../../src/proto/errors.ts';
+import { DamageError, isEtcdError } from '../../src/proto/errors.ts';
 import { methods } from '../../src/proto/generated/descriptors.ts';
 import type { Cluster, Life, Node } from './cluster.ts';
 
@@ -57,7 +57,7 @@ export class Client {
     if (this.#mustLogIn) await this.#logIn();
     const { world, plan } = this.#cluster;
     const outcome = Promise.withResolvers<Response | Error>();
-    const close = this.#open(node, outcome.resolve, (life, call) => {
+    const close = this.#open(node, method.path, outcome.resolve, (life, call) => {
       const rpc = life.rpcs?.get(method.path) as UnaryRpc;
       callUnary(rpc, method.encodeRequest(request), call).then(
         (bytes) => outcome.resolve(method.decodeResponse(bytes)),
@@ -69,7 +69,7 @@ export class Client {
     late();
     close(result === unanswered);
     await world.sleep(plan.networkMs);
-    if (result instanceof Error) this.#failed(method.path, result);
+    if (result instanceof Error) this.#failed(node, method.path, result);
     return result;
   }
 
@@ -81,9 +81,10 @@ export class Client {
   ): Promise<Stream<Response>> {
     if (this.#mustLogIn) await this.#logIn();
     const { world } = this.#cluster;
-    const pipe = new Pipe((error) => this.#failed(method.path, error));
+    const pipe = new Pipe((error) => this.#failed(node, method.path, error));
     const close = this.#open(
       node,
+      method.path,
       (error) => pipe.fail(error),
       (life, call) => {
         pipe.inMember = (work) => void life.process.later(0, work);
@@ -120,6 +121,7 @@ export class Client {
   /** Returns a function that ends the call, and tells the member if the client has left. */
   #open(
     { life }: Node,
+    path: string,
     broken: (error: Error) => void,
     serve: (life: Life, call: Call) => void,
   ): (hasLeft: boolean) => void {
@@ -142,7 +144,9 @@ export class Client {
     const end = (): void => broken(unanswered);
     life.calls.add(end);
     const unsend = life.process.later(plan.networkMs, () => {
-      if (life.rpcs !== undefined) serve(life, call);
+      // A snapshot must be right even before the walk.
+      if (life.awaitsWalk === true && path !== methods.Maintenance.Snapshot.path) end();
+      else if (life.rpcs !== undefined) serve(life, call);
     });
     return (hasLeft) => {
       life.calls.delete(end);
@@ -155,9 +159,15 @@ export class Client {
     };
   }
 
-  #failed(path: string, error: Error): void {
+  #failed(node: Node, path: string, error: Error): void {
+    const { world } = this.#cluster;
+    if (error instanceof DamageError) {
+      if (node.damagedAtMs === undefined)
+        world.violate(`${path} at ${node.name}: ${error.message}`);
+      world.count('call failed by damage');
+    }
     const isBug = [InvariantError, TypeError, RangeError].some((kind) => error instanceof kind);
-    if (isBug) this.#cluster.world.violate(`${path} failed: ${error.stack}`);
+    if (isBug) world.violate(`${path} failed: ${error.stack}`);
     if (isEtcdError(error, 'UserEmpty', 'InvalidAuthToken')) this.logInAgain();
   }
 

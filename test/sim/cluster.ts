@@ -1,12 +1,15 @@
 /** Whole members on simulated machines, each started again whenever it has ended. */
 
 import type { Log, LogFields } from '../../src/base/log.ts';
+import { exitReasonField } from '../../src/base/reports/exit-reason.ts';
 import { messageWithCauses } from '../../src/base/text/error-text.ts';
 import type { Environment } from '../../src/etcd/member/environment.ts';
+import { exitFields } from '../../src/etcd/member/exit-fields.ts';
 import { memberRpcs } from '../../src/etcd/member/ports.ts';
 import { RunningMember } from '../../src/etcd/member/running-member.ts';
 import type { LiveState } from '../../src/etcd/state/live-state.ts';
 import { DataDir } from '../../src/etcd/storage/data-dir/data-dir.ts';
+import type { BboltFile } from '../../src/etcd/storage/snap/bbolt-reader.ts';
 import { Wal } from '../../src/etcd/storage/wal/wal.ts';
 import type { RpcTable } from '../../src/etcd/transport/rpc.ts';
 import { configOf } from '../support/member/parsed-command.ts';
@@ -30,12 +33,16 @@ const milestones = new Map([
   ['the stores of all members are equal', 'members compared'],
   ['finished defragment', 'defragmentation'],
   ['failed to defragment', 'failed defragmentation'],
+  ['found damage in the store', 'finding'],
+  ['the store is damaged; transferring leadership', 'hand-over of a damaged leader'],
   ['ended a snapshot that was read too slowly for the room on the volume', 'reader cut off'],
 ]);
 
 export class Cluster {
   /** Called while a member has applied part of an entry. Returns the time until it goes on. */
   betweenSlices: (node: Node) => number = () => 0;
+  /** Called with each snapshot that a member loads. */
+  onSnapshot: (node: Node, file: BboltFile) => Promise<void> | undefined = () => undefined;
   readonly world: World;
   readonly plan: Plan;
   readonly network: Network;
@@ -82,6 +89,8 @@ export type Life = {
   rpcs?: RpcTable | undefined;
   /** A disk that failed in this life excuses its end. */
   hadBadDisk: boolean;
+  /** Its tree was damaged while it ran. It owes clients right answers only after its next walk. */
+  awaitsWalk?: boolean;
 };
 
 export class Node {
@@ -98,6 +107,14 @@ export class Node {
   mayBeRemoved = false;
   /** It is not started before this time; infinite for a node that is no member. */
   downUntilMs = 0;
+  /** It has ended with the reason DamagedData. */
+  hasExited = false;
+  /** Its store was damaged, and no walk has begun and ended since. */
+  isUnchecked = false;
+  /** Undefined if its store was never damaged. */
+  damagedAtMs: number | undefined;
+  /** Its last process had a finding, or this one has. */
+  hasFinding = false;
   readonly #cluster: Cluster;
   readonly #isFounder: boolean;
   readonly #wallSkewMs: number;
@@ -109,6 +126,16 @@ export class Node {
     this.name = name;
     this.url = `http://${name}:2380`;
     this.volume = new Volume(cluster.world, cluster.plan);
+  }
+
+  /** Call it after a change to its store. With `isOfTree`, reads may miss it. */
+  damaged(isOfTree: boolean): void {
+    const { life } = this;
+    this.damagedAtMs = this.#cluster.world.nowMs;
+    this.isUnchecked = true;
+    if (life === undefined || !isOfTree) return;
+    life.awaitsWalk = true;
+    for (const end of life.calls) end();
   }
 
   start(): void {
@@ -166,7 +193,7 @@ export class Node {
       ...plan.flags,
     ]);
     try {
-      life.member = await RunningMember.start(config, this.#log(), this.#environment(life));
+      life.member = await RunningMember.start(config, this.#log(life), this.#environment(life));
       const ended = await life.member.stopped;
       if (ended.kind === 'failed') this.#failed(life, ended.error);
       else this.#removed();
@@ -179,7 +206,8 @@ export class Node {
       else this.#failed(life, error);
     }
     await life.process.sleep(0);
-    this.kill(plan.electionMs);
+    // The kubelet also waits longer before it starts a member that keeps failing.
+    this.kill((this.hasExited ? 10 : 1) * plan.electionMs);
   }
 
   #initialCluster(nodes: readonly Node[]): string {
@@ -195,6 +223,10 @@ export class Node {
     world.tell(this.name, 'fails', { error });
     if (messageWithCauses(error).includes('was removed from the cluster')) return this.#removed();
     if (life.hadBadDisk && isDiskError(error)) return world.count('end by a failed disk');
+    if (this.damagedAtMs !== undefined && exitFields(error)[exitReasonField] === 'DamagedData') {
+      this.hasExited = true;
+      return world.count('end by damaged data');
+    }
     world.violate(`${this.name} ended by itself: ${messageWithCauses(error)}`);
   }
 
@@ -223,7 +255,7 @@ export class Node {
         },
       },
       disk,
-      stores: this.volume.storesOf(process),
+      stores: this.volume.storesOf(process, (file) => this.#cluster.onSnapshot(this, file)),
       limits: plan.limits,
       random: world,
       secretRandom: world,
@@ -243,6 +275,9 @@ export class Node {
       peerTransport: (options) => new SimulatedTransport(network, host, options),
       clientPorts: async (parts) => {
         life.state = parts.state;
+        const { damage } = parts.state;
+        this.hasFinding = damage.finding !== undefined;
+        damage.onChange(() => (this.hasFinding = damage.finding !== undefined));
         parts.services.outageDrain?.start(() => (this.dismissals += 1));
         return {
           listenForProbes: async () => {},
@@ -258,15 +293,23 @@ export class Node {
     };
   }
 
-  #log(): Log {
+  #log(life: Life): Log {
     const { world } = this.#cluster;
     const tell = (message: string, fields?: LogFields): void => {
       world.tell(this.name, message, fields);
       const milestone = milestones.get(message);
       if (milestone !== undefined) world.count(milestone);
-      // No store is damaged here, so even the first of two comparisons must find nothing.
+      // A damaged store gives no hash, so even the first of two comparisons must find nothing.
       if (message.startsWith('the stores of the members differ')) {
         world.violate(`${this.name} finds a difference: ${JSON.stringify(fields)}`);
+      }
+      if (message === 'found damage in the store' && this.damagedAtMs === undefined) {
+        world.violate(`${this.name} finds damage that was never done: ${JSON.stringify(fields)}`);
+      }
+      const beganMs = world.nowMs - Number(fields?.['took-ms']) - 1;
+      if (message === 'checked the store' && beganMs > (this.damagedAtMs ?? 0)) {
+        this.isUnchecked = false;
+        life.awaitsWalk = false;
       }
       if (message === 'applied snapshot') this.snapshotsLoaded += 1;
     };

@@ -1,4 +1,4 @@
-/** What whole members do with a finding of damage. The findings are made up, and no store is hurt. */
+/** What whole members do with a finding of damage. Most findings are made up. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
@@ -227,4 +227,31 @@ test('a Lock call that the drain of a damaged member ends leaves no key', () =>
       kvs.map(({ key }) => utf8Text(key)),
       ['job/1'],
     );
+  }));
+
+test('a member with a damaged first revision ends its start as damaged data', () =>
+  inCluster({ flags: [] }, async ({ world, nodes: [, node] }) => {
+    await node.life?.state?.checkpoint();
+    const local = node.volume.tables()?.local ?? [];
+    const [, value] = local.find(([key]) => utf8Text(key) === 'firstRevision') ?? assert.fail();
+    value.fill(0x39);
+    node.damaged(false);
+    node.kill(100);
+    await world.sleep(1_000);
+    assert.equal(node.hasExited, true);
+  }));
+
+test('a member whose newest revision has grown ends as damaged data at its next commit', () =>
+  inCluster({ flags: [] }, async ({ world, client, nodes: [leader, node] }) => {
+    await client.call(leader, KV.Put, { key: utf8Bytes('a') });
+    await world.sleep(200);
+    await node.life?.state?.checkpoint();
+    const [key] = node.volume.tables()?.history.at(-1) ?? assert.fail();
+    key[0] = 1;
+    node.damaged(false);
+    await client.call(leader, KV.Put, { key: utf8Bytes('b') });
+    await world.sleep(5_000);
+    await client.call(leader, KV.Put, { key: utf8Bytes('c') });
+    await world.sleep(5_000);
+    assert.equal(node.hasExited, true);
   }));

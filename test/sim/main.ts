@@ -9,6 +9,7 @@ const usage = `npm run sim -- SEED         repeats one run and tells its story
 npm run sim -- [--from SEED] [--seeds COUNT] [--minutes COUNT] [--without REPAIR]
                             runs seeds until one breaks a promise; 100 fresh ones by default
 --failover                  only the runs that show --fast-failover, otherwise every tenth
+--damage                    only runs in which disks damage the stores, otherwise every fifth
 --ride                      only the runs in which applications ride out one event
 --backups                   the same for the model of backups, streams and restores
 --replica                   the same for a replica, its follower and its promotion
@@ -22,6 +23,7 @@ const options = {
   minutes: text,
   without: text,
   backups: { type: 'boolean' },
+  damage: { type: 'boolean' },
   failover: { type: 'boolean' },
   replica: { type: 'boolean' },
   ride: { type: 'boolean' },
@@ -42,22 +44,25 @@ function storyOf({ story }: World): string {
 
 function parse() {
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
-  const { without, backups, failover, replica, ride, help, ...numbers } = values;
+  const { without, backups, damage, failover, replica, ride, help, ...numbers } = values;
   const wrong = [...positionals, ...Object.values(numbers)].find((one) => !/^\d{1,9}$/.test(one));
   if (wrong !== undefined) throw new Error(`${wrong} is not a whole number`);
   if (Number(numbers.seeds ?? 1) * Number(numbers.minutes ?? 1) === 0)
     throw new Error('nothing would run');
   if (positionals.length > 1) throw new Error('one seed has one story');
   if (without !== undefined) removeRepair(without);
-  const kind = Object.entries({ backups, replica, ride, failover }).find(([, isOn]) => isOn)?.[0];
+  const kinds = { backups, replica, ride, failover, damage };
+  const kind = Object.entries(kinds).find(([, isOn]) => isOn)?.[0];
   return { ...numbers, seed: positionals[0], without, kind, help };
 }
 
-function load(kind: ReturnType<typeof parse>['kind']) {
+async function load(kind: ReturnType<typeof parse>['kind']) {
   if (kind === 'backups') return import('./backup/run.ts');
   if (kind === 'replica') return import('./replica/run.ts');
   if (kind === 'ride') return import('./ride.ts');
-  return kind === 'failover' ? import('./failover.ts') : import('./run.ts');
+  if (kind === 'failover') return import('./failover.ts');
+  const run = await import('./run.ts');
+  return kind === 'damage' ? { simulate: (seed: number) => run.simulateFaults(seed, true) } : run;
 }
 
 async function main({ seed, from, seeds, minutes, without, kind }: ReturnType<typeof parse>) {

@@ -42,7 +42,9 @@ export function checkAllCounts(cluster: Cluster): string | undefined {
 }
 
 /** Returns the number of prefixes that could be compared. */
-function checkCounts({ world, oracle }: Cluster, { name, life, snapshotsLoaded }: Node): number {
+function checkCounts({ world, oracle }: Cluster, node: Node): number {
+  const { name, life, snapshotsLoaded } = node;
+  if (node.isUnchecked || node.hasFinding) return 0;
   if (life?.state === undefined || life.rpcs === undefined || life.member?.isStopping) return 0;
   const { store, backend } = life.state.current;
   if (store.isLoading || store.longWrite !== undefined) return 0;

@@ -7,7 +7,10 @@
  * - `top` counts the model's keys, and at rest its old versions,
  * - the counters of prefix quotas equal a fresh scan,
  * - no comparison of the members finds a difference, and no alarm is raised,
- * - no member ends by itself, unless its disk has failed,
+ * - no member ends by itself, unless its disk has failed or its store was damaged,
+ * - a damaged record gives no wrong answer, and a damaged tree none after the next walk or start,
+ * - no damage enters a snapshot, and only a member that was damaged has a finding,
+ * - damaged members are replaced, unless so many are damaged that no repair is possible,
  * - after the faults, every member catches up in bounded time, with at most one new snapshot,
  * - all exports are equal to the model, and the table and log checks of `db check` find nothing,
  * - a volume keeps one store and a bounded log, and two copies during a load.
@@ -23,6 +26,7 @@ import { methods } from '../../src/proto/generated/descriptors.ts';
 import { Chores } from './chores.ts';
 import { Client } from './client.ts';
 import { Cluster, dataDir, type Node } from './cluster.ts';
+import { Damage, DamageDice } from './damage.ts';
 import { World } from './event-queue.ts';
 import { checkExport, download, recordsOf } from './exports.ts';
 import { simulate as simulateFailover } from './failover.ts';
@@ -33,23 +37,30 @@ import { simulate as simulateRide } from './ride.ts';
 import { checkScans, keepScanning } from './scans.ts';
 import { Workload } from './workload.ts';
 
-/** Every tenth seed is a run of failover.ts, and every twentieth one of ride.ts. */
+/** Every tenth seed is a run of failover.ts, every twentieth of ride.ts, and a fifth has damage. */
 export async function simulate(seed: number): Promise<World> {
   if (seed % 10 === 0) return await simulateFailover(seed);
   if (seed % 20 === 14) return await simulateRide(seed);
+  return await simulateFaults(seed, seed % 5 === 3);
+}
+
+export async function simulateFaults(seed: number, hasDamage: boolean): Promise<World> {
+  const dice = hasDamage ? new DamageDice(seed) : undefined;
   const world = new World(seed);
   await world.run(async () => {
     const drawn = drawPlan(world);
     const hasQuotas = seed % 4 === 0;
-    const plan: Plan = {
+    const usual: Plan = {
       ...drawn,
       faults: seed % 4 === 3 ? [...drawn.faults, 'slow-link'] : drawn.faults,
       flags: [
         ...drawn.flags,
         `--compare-members-time=${3 * drawn.electionMs}ms`,
+        `--store-check-interval=${4 * drawn.electionMs}ms`,
         ...(hasQuotas ? [`--prefix-quota-file=${quotaFile}`] : []),
       ],
     };
+    const plan = dice?.adapt(usual) ?? usual;
     const { limits, ...shown } = plan;
     world.tell('plan', `seed ${seed}`, { ...shown, snapshotHoldMs: limits.snapshotHoldMs });
     const cluster = new Cluster(world, plan);
@@ -61,10 +72,14 @@ export async function simulate(seed: number): Promise<World> {
     const isWatched = seed % 2 === 1;
     const scanning = isWatched ? keepScanning(cluster, chores) : undefined;
     const counting = hasQuotas ? keepCounting(cluster, workload) : undefined;
+    const damage = dice && new Damage(cluster, chores, dice);
+    const damaging = damage?.run();
     await injectFaults(cluster, workload);
+    if (damaging !== undefined) await damaging;
     chores.isRunning = false;
     await doing;
     if (scanning !== undefined) await scanning;
+    if (damage !== undefined && !(await repair(cluster, damage))) return;
     await catchUp(cluster, workload, chores);
     workload.isRunning = false;
     await working;
@@ -89,6 +104,25 @@ async function within(
     if (world.nowMs > endMs) world.violate(`after ${Math.round(boundMs)} ms, ${lack}`);
     await world.sleep(plan.electionMs / 2);
   }
+}
+
+/** Replaces every member that has damage. Returns false if the cluster is beyond repair. */
+async function repair(cluster: Cluster, damage: Damage): Promise<boolean> {
+  const { world, plan, oracle } = cluster;
+  let stuck = { members: '', sinceMs: 0, index: 0 };
+  let isBeyondRepair = false;
+  // With --strict-reconfig-check, each change of the members waits for five seconds of connections.
+  const stepMs = 2 * plan.loadMs + 10 * plan.electionMs + 5_000;
+  await within(cluster, 4 * plan.founders * stepMs, async () => {
+    const lack = await damage.replaceSome();
+    const members = cluster.nodes.map(({ name }) => name).join();
+    oracle.catchUp();
+    if (members !== stuck.members) stuck = { members, sinceMs: world.nowMs, index: oracle.index };
+    isBeyondRepair = world.nowMs > stuck.sinceMs + stepMs && damage.isBeyondRepair(stuck.index);
+    return isBeyondRepair ? undefined : lack;
+  });
+  world.count(isBeyondRepair ? 'damage beyond repair' : 'damage repaired');
+  return !isBeyondRepair;
 }
 
 /**

@@ -3,6 +3,7 @@
 import { emptyBytes } from '../../src/base/bytes.ts';
 import { Space } from '../../src/etcd/api/top/space.ts';
 import type { LiveState } from '../../src/etcd/state/live-state.ts';
+import { unlessDamaged } from '../../src/proto/errors.ts';
 import { methods } from '../../src/proto/generated/descriptors.ts';
 import type { SpaceReport } from '../../src/proto/generated/etcdtspb.ts';
 import { Client } from './client.ts';
@@ -18,10 +19,15 @@ export async function keepScanning(cluster: Cluster, until: { readonly isRunning
   while (until.isRunning) {
     await client.call(world.pick(cluster.nodes), Top.Traffic, {});
     for (const { name, life } of cluster.nodes) {
+      if (life?.awaitsWalk === true) {
+        scanners.delete(life);
+        continue;
+      }
       if (life?.state === undefined || life.rpcs === undefined || life.state.loading) continue;
       const space = scanners.get(life) ?? slowScanner(cluster, life.process, life.state);
       scanners.set(life, space);
-      const { report } = space.report({ prefix: emptyBytes, depth: 0, fresh: true });
+      const request = { prefix: emptyBytes, depth: 0, fresh: true };
+      const report = unlessDamaged(() => space.report(request))?.report;
       if (report !== undefined) checkKeys(cluster, name, report as SpaceReport);
     }
     await world.sleep(world.between(0, 1) * plan.electionMs);

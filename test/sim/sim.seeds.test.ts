@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { rounds } from '../support/rounds.ts';
 import { testSeed } from '../support/seed.ts';
+import { damageKinds } from './damage.ts';
 import { faultKinds } from './plan.ts';
 import { sim } from './sim-process.ts';
 
@@ -30,6 +31,16 @@ const rare = [
   'write refused by a prefix quota',
 ];
 
+const afterDamage = [
+  'damage to a running member',
+  'damage to a stopped member',
+  'call failed by damage',
+  'hand-over of a damaged leader',
+  'end by damaged data',
+  'damaged member replaced',
+  'damage repaired',
+];
+
 describe('whole members under one seed', { concurrency: 2 }, () => {
   const seeds = rounds(100);
   const first = testSeed() % 10 ** 8;
@@ -40,6 +51,21 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
       for (const what of [...faultKinds, ...rare]) assert.ok(said.includes(`\t${what}\n`), what);
     });
   }
+
+  // These seeds are fixed, because so few fresh ones could miss a kind of damage.
+  test('seeds with damage keep every promise, and reach every kind and its repair', async () => {
+    const { code, said } = await sim('--damage', '--from', 1, '--seeds', rounds(30));
+    assert.equal(code, 0, said);
+    for (const what of [...damageKinds, ...afterDamage]) {
+      assert.ok(said.includes(`\t${what}\n`), what);
+    }
+  });
+
+  test('the simulation finds a lookup that verifies no checksum', async () => {
+    const { code, said } = await sim('--damage', '--from', 1, '--without', 'verified-reads');
+    assert.equal(code, 1, said);
+    assert.match(said, /and the log gives/);
+  });
 
   // Each search begins at the first seed that is known to find the fault, which saves time.
   for (const [repair, from, symptom] of [

@@ -3,6 +3,9 @@ import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
 import { importBuckets } from '../../src/etcd/state/apply/state-import.ts';
 import type { Stores } from '../../src/etcd/state/machine.ts';
 import type { Changes, PinnedRead } from '../../src/etcd/storage/backend/backend.ts';
+import { withChecksums } from '../../src/etcd/storage/backend/checksums/checked-backend.ts';
+import { FailedCheck } from '../../src/etcd/storage/backend/checksums/damage.ts';
+import type { WalkOptions } from '../../src/etcd/storage/backend/replaceable-backend.ts';
 import {
   type Disk,
   type DiskFile,
@@ -13,11 +16,14 @@ import { BboltFile } from '../../src/etcd/storage/snap/bbolt-reader.ts';
 import { byteSourceOf } from '../support/storage/byte-source.ts';
 import { MemoryBackend, type Tables } from '../support/storage/memory-backend.ts';
 import { MemoryDisk } from '../support/storage/memory-disk.ts';
+import { findingsIn } from '../support/storage/memory-walk.ts';
 import type { Process, World } from './event-queue.ts';
 import type { Plan } from './plan.ts';
 
 const pageBytes = 4_096;
 const loadSteps = 4;
+/** Commits, compactions and snapshots fall into a walk. */
+const walkMs = 30;
 
 export class Volume {
   readonly files = new MemoryDisk();
@@ -25,7 +31,9 @@ export class Volume {
   syncMs: number;
   #hangsUntilMs = 0;
   /** The contents of stores at their checkpoints. A checkpoint's file holds its number. */
-  readonly #versions: Tables[] = [];
+  readonly checkpoints: Tables[] = [];
+  /** The store that was opened last. */
+  #store: { readonly store: SimulatedStore; readonly process: Process } | undefined;
   readonly #world: World;
   readonly #plan: Plan;
 
@@ -47,6 +55,12 @@ export class Volume {
   get freeBytes(): number {
     if (this.capacityBytes === Number.POSITIVE_INFINITY) return 2 ** 40;
     return Math.max(0, this.capacityBytes - this.usedBytes);
+  }
+
+  /** The tables of the open store or, without a process, those of the last checkpoint. */
+  tables(): Tables | undefined {
+    const { store, process } = this.#store ?? {};
+    return process?.isDead === false ? store?.tables() : this.checkpoints.at(-1);
   }
 
   /** The folders of stores, and the received databases. */
@@ -98,21 +112,27 @@ export class Volume {
     return process.sleep(hangMs + this.#world.between(0.5, 1.5) * this.syncMs);
   }
 
-  storesOf(process: Process): Stores {
+  /** `check` sees each snapshot that is loaded. */
+  storesOf(process: Process, check?: (file: BboltFile) => Promise<void> | undefined): Stores {
     const disk = this.diskOf(process);
-    const files = { disk, versions: this.#versions, wait: () => this.#wait(process) };
+    const files = { disk, versions: this.checkpoints, process, wait: () => this.#wait(process) };
     return {
-      open: ({ dir }) => SimulatedStore.open(files, dir),
+      open: async ({ dir }) => {
+        const store = await SimulatedStore.open(files, dir);
+        this.#store = { store, process };
+        return store;
+      },
       fill: async ({ dir, signal }, source, change) => {
         const store = await SimulatedStore.open(files, dir);
         const isOutline = dir.includes('outline');
         if (!isOutline) this.#checkCopies();
-        const filled = new MemoryBackend();
-        await importBuckets(filled, source, () => Promise.resolve());
+        if (!isOutline) await check?.(source as BboltFile);
+        const filled = Object.assign(new MemoryBackend(), { hasChecksums: true });
+        await importBuckets(withChecksums(filled), source, () => Promise.resolve());
         for (let step = 0; step < (isOutline ? 0 : loadSteps); step += 1) {
           await process.sleep(this.#plan.loadMs / loadSteps, signal);
         }
-        change(filled);
+        change(withChecksums(filled));
         await store.save(dir, filled.tables());
       },
       openBbolt: (path) => new BboltFile(byteSourceOf(this.files.contents(path))),
@@ -127,13 +147,19 @@ export class Volume {
   }
 }
 
-type StoreFiles = { readonly disk: Disk; readonly versions: Tables[]; wait(): Promise<void> };
+type StoreFiles = {
+  readonly disk: Disk;
+  readonly versions: Tables[];
+  readonly process: Process;
+  wait(): Promise<void>;
+};
 
 /**
  * A store that behaves like ours on lmdb: commits take time, only checkpoints survive the process,
  * and the file grows while it is pinned. The file `pages` has its size and no contents.
  */
 class SimulatedStore extends MemoryBackend {
+  readonly hasChecksums = true;
   readonly #files: StoreFiles;
   readonly #dir: string;
   #usedBytes: number;
@@ -206,8 +232,15 @@ class SimulatedStore extends MemoryBackend {
     return Object.assign(super.pin(), { close: () => void this.#pins-- });
   }
 
+  override async walk(options: WalkOptions): Promise<void> {
+    const pause = () => this.#files.process.sleep(walkMs).then(options.pause);
+    await super.walk({ ...options, pause });
+  }
+
   override async copyTo(dir = ''): Promise<void> {
     const tables = this.tables();
+    const [first] = findingsIn(tables);
+    if (first !== undefined) throw new FailedCheck(first.finding);
     await this.#files.disk.makeDir(dir);
     await this.save(dir, tables);
   }

@@ -1,6 +1,7 @@
 /** A source and its replica in one world. */
 import { join } from 'node:path';
 import { replicaKey } from '../../../src/etcd/state/replica/replica-role.ts';
+import { withChecksums } from '../../../src/etcd/storage/backend/checksums/checked-backend.ts';
 import { markAsReplica } from '../../../src/etcd/storage/data-dir/format-file.ts';
 import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { encodeReplicaRecord } from '../../../src/proto/generated/replicapb.ts';
@@ -48,7 +49,7 @@ async function seed({ volume }: Node, process: Process, record: Uint8Array): Pro
   const disk = volume.diskOf(process);
   const dir = await dataDir.currentState(disk);
   const stores = volume.storesOf(process);
-  const store = await stores.open({ dir } as Parameters<typeof stores.open>[0]);
+  const store = withChecksums(await stores.open({ dir } as Parameters<typeof stores.open>[0]));
   store.write((txn) => txn.put('meta', replicaKey, record));
   await store.checkpoint();
   await markAsReplica(disk, memberFolder);

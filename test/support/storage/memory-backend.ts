@@ -15,10 +15,9 @@ import {
   type ReadTxn,
   type WriteTxn,
 } from '../../../src/etcd/storage/backend/backend.ts';
-import { mismatchText } from '../../../src/etcd/storage/backend/checksums/damage.ts';
-import { holeOfTable, sumText, Tally } from '../../../src/etcd/storage/backend/checksums/tally.ts';
 import type { WalkOptions } from '../../../src/etcd/storage/backend/replaceable-backend.ts';
 import type { ValueRef } from '../../../src/etcd/storage/backend/value-ref.ts';
+import { findingsIn } from './memory-walk.ts';
 
 /** Sorted by key. Never changed in place once it is shared with a pin or a checkpoint. */
 type Table = Entry[];
@@ -119,19 +118,10 @@ export class MemoryBackend implements CommittingBackend {
     this.#atCheckpoint = reached;
   }
 
-  /** What a walk of lmdb's file does, without the pages. */
   async walk({ only, pause, found }: WalkOptions): Promise<void> {
-    const [tables, tally] = [this.tables(), new Tally()];
-    for (const bucket of only ?? buckets) {
-      await pause();
-      for (const [key, value] of tables[bucket]) {
-        const isIntact = tally.add(bucket, key, 0, key.length, value, 0, value.length);
-        if (!isIntact) found({ finding: mismatchText(bucket, key) });
-      }
-    }
-    for (const bucket of tally.mismatches(only)) {
-      found({ finding: sumText(bucket), hole: holeOfTable(bucket), totalOf: bucket });
-    }
+    const tables = this.tables();
+    await pause();
+    for (const finding of findingsIn(tables, only)) found(finding);
   }
 
   copyTo(_dir?: string): Promise<void> {
@@ -241,7 +231,7 @@ class MemoryTxn implements WriteTxn, PinnedRead {
   }
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
-    assert(key.length > 0 && key.length <= backendKeyBytesMax, `key of ${key.length} bytes`);
+    assertKey(key);
     const table = this.#writableTable(bucket);
     const at = position(table, key);
     const found = table[at];
@@ -252,7 +242,9 @@ class MemoryTxn implements WriteTxn, PinnedRead {
   append(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
     const last = this.#tables()[bucket].at(-1);
     assert(last === undefined || compareBytes(last[0], key) < 0, 'append out of order');
-    this.put(bucket, key, value);
+    assertKey(key);
+    // As in lmdb there is no search, which a damaged key could mislead.
+    this.#writableTable(bucket).push([Uint8Array.from(key), Uint8Array.from(value)]);
   }
 
   delete(bucket: Bucket, key: Uint8Array): void {
@@ -268,6 +260,10 @@ class MemoryTxn implements WriteTxn, PinnedRead {
     assert(this.#writable !== undefined, 'write through a read transaction');
     return this.#writable(bucket);
   }
+}
+
+function assertKey(key: Uint8Array): void {
+  assert(key.length > 0 && key.length <= backendKeyBytesMax, `key of ${key.length} bytes`);
 }
 
 /** As in lmdb, the key length limit also applies to lookups. */

@@ -1,0 +1,33 @@
+/** The walk of a store in memory. It has no pages, and shares the rest with the walk of lmdb's file. */
+import { compareBytes, emptyBytes } from '../../../src/base/bytes.ts';
+import { type Bucket, buckets } from '../../../src/etcd/storage/backend/backend.ts';
+import {
+  mismatchText,
+  type WalkFinding,
+} from '../../../src/etcd/storage/backend/checksums/damage.ts';
+import { isInline } from '../../../src/etcd/storage/backend/checksums/record-checksum.ts';
+import { holeOfTable, sumText, Tally } from '../../../src/etcd/storage/backend/checksums/tally.ts';
+import type { Tables } from './memory-backend.ts';
+
+export function findingsIn(tables: Tables, only?: readonly Bucket[]): WalkFinding[] {
+  const tally = new Tally();
+  const findings: WalkFinding[] = [];
+  for (const bucket of only ?? buckets) {
+    const table = tables[bucket];
+    const damaged = table.filter(
+      ([key, value]) => !tally.add(bucket, key, 0, key.length, value, 0, value.length),
+    );
+    findings.push(...damaged.map(([key]) => ({ finding: mismatchText(bucket, key) })));
+    const isInOrder = table.every(
+      ([key], at) => compareBytes(table[at - 1]?.[0] ?? emptyBytes, key) < 0,
+    );
+    if (isInOrder || (damaged.length > 0 && bucket !== 'index')) continue;
+    tally.spoil(bucket);
+    const hole = isInline(bucket) ? { bucket, from: emptyBytes, to: undefined } : undefined;
+    findings.push({ finding: `the table ${bucket} is out of order`, hole });
+  }
+  for (const bucket of tally.mismatches(only)) {
+    findings.push({ finding: sumText(bucket), hole: holeOfTable(bucket), totalOf: bucket });
+  }
+  return findings;
+}
