@@ -1,0 +1,180 @@
+/** What a state does with a damaged record, and that it finds nothing in an intact store. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { openState } from '../../../test/support/storage/sample-state.ts';
+import {
+  answersOf,
+  apply,
+  keyOf,
+  mapOf,
+  putAll,
+  range,
+  refused,
+  type StoreMap,
+  StoreOnDisk,
+  snapshotOf,
+} from '../../../test/support/storage/store-on-disk.ts';
+import { emptyBytes, utf8Bytes } from '../../base/bytes.ts';
+import { DamageError } from '../../proto/errors.ts';
+import {
+  decodeInternalRaftRequest,
+  encodeInternalRaftRequest,
+  type InternalRaftRequestInit,
+} from '../../proto/generated/etcdserverpb.ts';
+import { checkDir } from '../db/damage/check.ts';
+import { runDb } from '../db/db.ts';
+import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
+import type { LiveState } from './live-state.ts';
+import { systemMachine } from './machine.ts';
+import { walkStore } from './store-walk.ts';
+
+const root = mkdtempSync(join(tmpdir(), 'damaged-store-'));
+const sample = new StoreOnDisk(join(root, 'sample'));
+let copies = 0;
+const newDir = (): string => join(root, `copy-${copies++}`);
+
+before(() => sample.fill());
+after(() => rmSync(root, { recursive: true }));
+
+/** Changes the last byte of the first record of this table whose key or value has the text. */
+function damage(table: string, text: string | Uint8Array) {
+  return ({ records }: StoreMap): void => {
+    const { value } = records.find(
+      (one) => one.table === table && (one.key.includes(text) || one.value.includes(text)),
+    )!;
+    value.writeUInt8(value.readUInt8(value.length - 1) ^ 1, value.length - 1);
+  };
+}
+
+const damagedValue = damage('history', 'later 100;');
+
+async function check(state: LiveState, request: InternalRaftRequestInit): Promise<void> {
+  const decoded = decodeInternalRaftRequest(encodeInternalRaftRequest(request));
+  await state.current.store.checkWrite(decoded);
+}
+
+function walk({ current: { backend } }: LiveState): Promise<boolean> {
+  const { signal } = new AbortController();
+  return walkStore({ ...systemMachine, backend, signal, restPerWork: () => 0, found: () => {} });
+}
+
+test('a damaged value fails only the calls that need it, and a put replaces it', async () => {
+  const state = await (await sample.copyTo(newDir(), damagedValue)).open({ walks: true });
+  assert.match(state.damage.finding ?? '', /^the record of revision \d+ does not match/);
+  const failed = [...(await answersOf(state))].filter(([, answer]) => answer === refused);
+  assert.deepEqual(
+    failed.map(([question]) => question),
+    ['list', 'old list', 'get 100', 'old get 100', 'page 100', 'events 402', 'hash', 'snapshot'],
+  );
+  assert.throws(() => range(state, { key: keyOf(100) }), /cannot read the key "key\/1200"/);
+  const put = { key: keyOf(100), value: utf8Bytes('written again') };
+  await assert.rejects(check(state, { put: { ...put, prevKv: true } }), DamageError);
+  await check(state, { put });
+  void apply(state, { put });
+  assert.match(range(state, { key: keyOf(100) }), /written again/);
+  await state.close();
+});
+
+test('a write that needs a damaged record is refused, and its entry is not applied', async () => {
+  const key = keyOf(70);
+  const state = await (await sample.copyTo(newDir(), damage('index', key))).open({ walks: false });
+  const writes: InternalRaftRequestInit[] = [
+    { put: { key } },
+    { deleteRange: { key: keyOf(60), rangeEnd: keyOf(80) } },
+    { txn: { compare: [{ key }] } },
+    { txn: { failure: [{ requestTxn: { success: [{ requestPut: { key } }] } }] } },
+    { leaseRevoke: { ID: 1n } },
+  ];
+  for (const write of writes) await assert.rejects(check(state, write), DamageError);
+  await check(state, { put: { key: keyOf(71) } });
+  const { currentRevision } = state.current.store;
+  assert.throws(() => apply(state, { put: { key } }), { exitReason: 'DamagedData' });
+  assert.equal(state.current.store.currentRevision, currentRevision);
+  await state.close();
+});
+
+test('a compaction waits while there is a finding, and a defragmentation fails', async () => {
+  const state = await (await sample.copyTo(newDir(), damagedValue)).open({ walks: true });
+  const { backend, store } = state.current;
+  const versions = (): number => backend.read((txn) => txn.count('history', emptyBytes, undefined));
+  const atFirst = versions();
+  void apply(state, { compaction: { revision: store.currentRevision } })?.catch(() => {});
+  await assert.rejects(state.defragment(), /checksum/);
+  assert.equal(versions(), atFirst);
+  await state.close();
+});
+
+test('a finding outlasts a restart, and ends once the record reads right again', async () => {
+  const copy = await sample.copyTo(newDir(), damagedValue);
+  await (await copy.open({ walks: true })).close();
+  const findings = [];
+  for (const isMended of [false, true]) {
+    if (isMended) {
+      const file = await copy.file();
+      damagedValue(mapOf(file));
+      writeFileSync(join(await copy.stateDir(), dataName), file);
+    }
+    const state = await copy.open({ walks: true });
+    findings.push(state.damage.finding !== undefined);
+    await state.close();
+  }
+  assert.deepEqual(findings, [true, false]);
+});
+
+test('walks beside writes, compactions and defragmentations find nothing', async () => {
+  const state = await (await sample.copyTo(newDir())).open({ walks: true });
+  for (let round = 0; round < 4; round++) {
+    const walks = [walk(state)];
+    putAll(state, `round ${round}`);
+    void apply(state, { deleteRange: { key: keyOf(round * 20), rangeEnd: keyOf(200) } });
+    const revision = state.current.store.currentRevision - 10;
+    const compacted = apply(state, { compaction: { revision } });
+    await state.current.backend.drain();
+    walks.push(walk(state));
+    await Promise.all([compacted, state.defragment(), snapshotOf(state)]);
+    // A walk of a store that is replaced meanwhile may give up.
+    const ends = await Promise.all(walks.map((one) => one.catch(() => true)));
+    assert.deepEqual([...ends, await walk(state)], [true, true, true]);
+  }
+  assert.equal(state.damage.finding, undefined);
+  await state.close();
+});
+
+test("an earlier release's store has no finding, and gains checksums beside writes", async () => {
+  const copy = await sample.copyTo(newDir());
+  const earlier = await openState(await copy.stateDir());
+  earlier.write((txn) => txn.put('meta', utf8Bytes('from 0.9'), utf8Bytes('no checksum')));
+  await earlier.close();
+  const state = await copy.open({ walks: true });
+  assert.equal(state.current.backend.hasChecksums, false);
+  const rewritten = state.defragment();
+  putAll(state, 'meanwhile');
+  await rewritten;
+  assert.equal(state.current.backend.hasChecksums, true);
+  await state.current.backend.drain();
+  assert.deepEqual([await walk(state), state.damage.finding], [true, undefined]);
+  await state.close();
+  const damaged = await copy.copyTo(newDir(), damage('meta', 'from 0.9'));
+  const again = await damaged.open({ walks: true });
+  assert.match(again.damage.finding ?? '', /table meta/);
+  await again.close();
+});
+
+test('surgery drops a damaged record only if asked to', async () => {
+  const dir = await (await sample.copyTo(newDir(), damagedValue)).stateDir();
+  const db = async (...argv: string[]) => {
+    let text = '';
+    const sink = { write: (part: string) => (text += part) };
+    return { code: await runDb(argv, { out: sink, err: sink }), text };
+  };
+  const output = newDir();
+  const surgery = ['surgery', 'rebuild-derived', dir, '--output', output];
+  assert.equal((await db('check', dir)).code, 2);
+  assert.match((await db(...surgery)).text, /--skip-damaged/);
+  assert.match((await db(...surgery, '--skip-damaged')).text, /^lost: .* "key\/1200"$/m);
+  const { findings } = await checkDir(output, '');
+  assert.deepEqual([...findings.counts.keys()], ['history-gap']);
+});
