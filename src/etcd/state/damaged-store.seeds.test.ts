@@ -53,7 +53,8 @@ async function trial(what: string, walks: boolean, damage: (map: StoreMap) => vo
     const isFoundOffline = findings.described.length > 0;
     if (state === undefined) return { isFoundOffline };
     const finding = state.damage.finding;
-    const answers = await answersOf(state).finally(() => state.close());
+    const answers = await answersOf(state);
+    await state.close();
     const wrong = [...answers].filter(([key, it]) => it !== refused && it !== expected.get(key));
     assert.deepEqual(wrong.slice(0, 5), [], what);
     return { isFoundOffline, finding, answers };
