@@ -1,6 +1,6 @@
 # Every target works as the first command on a machine with Node.js 20 or newer, npm and make.
 .DEFAULT_GOAL := help
-.PHONY: help up test check coverage differential soak upstream replica round-trip failover ride stable-leader fleet bench bench-quick budget age large-store h2load e2e image build gen format peers clean release-check
+.PHONY: help up test check coverage differential soak upstream replica damage round-trip failover ride stable-leader fleet bench bench-quick budget age large-store h2load e2e image build gen format peers clean release-check
 
 installed := node_modules/.package-lock.json
 
@@ -61,6 +61,9 @@ upstream: $(installed) ## etcd's own suites `common` and `e2e` against etcd-ts; 
 
 replica: $(installed) ## replicas of etcd 3.4, 3.5, 3.7 and etcd-ts through kills and promotions; needs Go
 	$(run) --long replica
+
+damage: $(installed) ## damages members' files in ten ways, and prints what both servers answer (DAMAGE_TRIALS=120, SEED=…)
+	$(run) --long damage; code=$$?; grep -h -e 'trials from seed' -e '^|' .cache/test/long/damage/*.log; exit $$code
 
 round-trip: $(installed) peers ## a million keys to Go etcd and back through files: hashes, times, memory (KEYS=100000)
 	npm run round-trip

@@ -15,7 +15,7 @@ export const longSuitesByPart = {
   'operator-sim': ['sim-pairs', 'sim-mistakes', 'sim-operator'],
   upstream: ['upstream'],
   etcd: ['differential', 'certificates', 'ctl', 'mixed', 'older-etcd', 'lease-checkpoints'],
-  data: ['fuzz', 'data', 'upgrade', 'backup', 'replica'],
+  data: ['fuzz', 'damage', 'data', 'upgrade', 'backup', 'replica'],
   'replica-faults': ['replica-faults'],
   clients: ['clients', 'call-ends', 'interop', 'h2spec', 'browser', 'package', 'dockerfile'],
   load: ['faults', 'memory-limit', 'ride', 'slow-links', 'stable-leader', 'bystander'],

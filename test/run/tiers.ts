@@ -161,6 +161,14 @@ export const ciSuites: readonly Suite[] = [
     atOnce: halfAsMany,
   },
   {
+    name: 'damage',
+    shows: `A member whose store or log is damaged in one of ten ways gives no wrong answer, and
+      no damaged snapshot. See docs/internals/testing.md#what-the-damage-suite-checks`,
+    files: ['test/faults/damage/*.test.ts'],
+    env: { DAMAGE_TRIALS: '10' },
+    tools: ['bundle'],
+  },
+  {
     name: 'image',
     shows: `The image starts by the commands, variables and volumes of public compose files for
       etcd's image and Bitnami's.`,
@@ -435,6 +443,16 @@ export const longSuites: readonly Suite[] = [
     env: { POWER_LOSS_CUTS: '60', ROUNDS: '2', FAULT_ROUNDS: '2' },
     tools: ['bundle'],
     atOnce: halfAsMany,
+  },
+  {
+    name: 'damage',
+    shows: `The short suite with more trials, which Go etcd runs too. It prints a table of both.
+      AT_ONCE=4 runs more trials side by side, and SEED repeats one.`,
+    files: ['test/faults/damage/*.test.ts'],
+    env: { DAMAGE_TRIALS: '120', SERVERS: 'etcd-ts,etcd' },
+    // Go etcd's trials are not judged.
+    inRelease: { env: { DAMAGE_TRIALS: '60' } },
+    tools: withPeers,
   },
   {
     name: 'soak',

@@ -5,33 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
-
-type Frame = { readonly offset: number; readonly length: number };
-
-function newestSegment(member: MemberProcess): string {
-  const folder = join(member.config.dataDir, 'member/wal');
-  const name = readdirSync(folder)
-    .filter((entry) => entry.endsWith('.wal'))
-    .sort()
-    .at(-1);
-  assert.ok(name !== undefined, `no segment in ${folder}`);
-  return join(folder, name);
-}
-
-/** The records of a segment: an eight-byte length (top byte: padding), then record and padding. */
-function readFrames(segment: Buffer): Frame[] {
-  const frames: Frame[] = [];
-  let offset = 0;
-  while (offset + 8 <= segment.length) {
-    const field = segment.readBigUInt64LE(offset);
-    if (field === 0n) break;
-    const padding = Number((field >> 56n) & 0x7fn);
-    const length = 8 + Number(field & 0x00ff_ffff_ffff_ffffn) + padding;
-    frames.push({ offset, length });
-    offset += length;
-  }
-  return frames;
-}
+import { newestSegment, readFrames } from '../../support/storage/wal-frames.ts';
 
 async function writeAndKill(cluster: ProcessCluster): Promise<MemberProcess> {
   const member = cluster.member(0);

@@ -27,7 +27,7 @@ export function changeStoredBytes(member: DamagedMember, before: string, after: 
 }
 
 /** Go etcd's bbolt file, or etcd-ts's lmdb file. */
-function storeFiles({ config }: DamagedMember): string[] {
+export function storeFiles({ config }: DamagedMember): string[] {
   const member = join(config.dataDir, 'member');
   if (config.kind === 'etcd') return [join(member, 'snap', 'db')];
   const folder = join(member, 'state');
