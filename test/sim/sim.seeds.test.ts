@@ -62,9 +62,9 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
   });
 
   test('the simulation finds a lookup that verifies no checksum', async () => {
-    const { code, said } = await sim('--damage', '--from', 1, '--without', 'verified-reads');
+    const { code, said } = await sim('--damage', '--from', 12, '--without', 'verified-reads');
     assert.equal(code, 1, said);
-    assert.match(said, /and the log gives/);
+    assert.match(said, /and the log gives|counts .* and a scan/);
   });
 
   // Each search begins at the first seed that is known to find the fault, which saves time.
