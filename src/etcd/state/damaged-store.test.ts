@@ -1,6 +1,6 @@
 /** What a state does with a damaged record, and that it finds nothing in an intact store. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -13,6 +13,7 @@ import {
   putAll,
   range,
   refused,
+  type StoredRecord,
   type StoreMap,
   StoreOnDisk,
   snapshotOf,
@@ -24,7 +25,6 @@ import {
   encodeInternalRaftRequest,
   type InternalRaftRequestInit,
 } from '../../proto/generated/etcdserverpb.ts';
-import { checkDir } from '../db/damage/check.ts';
 import { runDb } from '../db/db.ts';
 import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
 import type { LiveState } from './live-state.ts';
@@ -39,13 +39,19 @@ const newDir = (): string => join(root, `copy-${copies++}`);
 before(() => sample.fill());
 after(() => rmSync(root, { recursive: true }));
 
+function flipLast(bytes: Buffer): void {
+  bytes.writeUInt8(bytes.readUInt8(bytes.length - 1) ^ 1, bytes.length - 1);
+}
+
+const isOfHistory = ({ table }: StoredRecord): boolean => table === 'history';
+
 /** Changes the last byte of the first record of this table whose key or value has the text. */
 function damage(table: string, text: string | Uint8Array) {
   return ({ records }: StoreMap): void => {
     const { value } = records.find(
       (one) => one.table === table && (one.key.includes(text) || one.value.includes(text)),
     )!;
-    value.writeUInt8(value.readUInt8(value.length - 1) ^ 1, value.length - 1);
+    flipLast(value);
   };
 }
 
@@ -163,18 +169,32 @@ test("an earlier release's store has no finding, and gains checksums beside writ
   await again.close();
 });
 
-test('surgery drops a damaged record only if asked to', async () => {
-  const dir = await (await sample.copyTo(newDir(), damagedValue)).stateDir();
-  const db = async (...argv: string[]) => {
-    let text = '';
-    const sink = { write: (part: string) => (text += part) };
-    return { code: await runDb(argv, { out: sink, err: sink }), text };
-  };
-  const output = newDir();
-  const surgery = ['surgery', 'rebuild-derived', dir, '--output', output];
-  assert.equal((await db('check', dir)).code, 2);
-  assert.match((await db(...surgery)).text, /--skip-damaged/);
-  assert.match((await db(...surgery, '--skip-damaged')).text, /^lost: .* "key\/1200"$/m);
-  const { findings } = await checkDir(output, '');
-  assert.deepEqual([...findings.counts.keys()], ['history-gap']);
-});
+for (const [which, damaged] of [
+  ['an earlier', damagedValue],
+  ['the last', ({ records }: StoreMap) => flipLast(records.findLast(isOfHistory)!.value)],
+] as const) {
+  test(`surgery drops ${which} version only if asked to, and no watch skips it`, async () => {
+    const [copy, output] = [await sample.copyTo(newDir(), damaged), new StoreOnDisk(newDir())];
+    const state = await copy.stateDir();
+    const db = async (...argv: string[]) => {
+      let text = '';
+      const sink = { write: (part: string) => (text += part) };
+      return { code: await runDb(argv, { out: sink, err: sink }), text };
+    };
+    const salvaged = newDir();
+    const surgery = ['surgery', 'rebuild-derived', state, '--output', salvaged];
+    assert.equal((await db('check', state)).code, 2);
+    assert.match((await db(...surgery)).text, /--skip-damaged/);
+    const { code, text } = await db(...surgery, '--skip-damaged');
+    assert.equal(code, 0, text);
+    assert.match(text, /^lost: table history: the record of revision \d+ does not match/m);
+    cpSync(salvaged, await output.stateDir(), { recursive: true });
+    const opened = await output.open({ walks: true });
+    const { store } = opened.current;
+    assert.deepEqual([store.currentRevision, opened.damage.finding], [617, undefined]);
+    assert.throws(() => store.changes(400, 1_000), /has been compacted/);
+    await store.resumeCompaction();
+    assert.match(range(opened, { key: keyOf(100) }), which === 'the last' ? /later/ : /first/);
+    await opened.close();
+  });
+}

@@ -6,7 +6,12 @@ import { limits } from '../../config/limits.ts';
 import { importBuckets } from '../../state/apply/state-import.ts';
 import { rootName } from '../../state/auth/auth-info.ts';
 import { writeEnabled } from '../../state/auth/auth-record.ts';
-import { mayHoldOrphans, skipOrphanSweep } from '../../state/mvcc/compaction.ts';
+import {
+  mayHoldOrphans,
+  readRevisionMarks,
+  scheduledCompactKey,
+  skipOrphanSweep,
+} from '../../state/mvcc/compaction.ts';
 import { isTombstone, keyValueOf } from '../../state/mvcc/history-record.ts';
 import { keyOf } from '../../state/mvcc/key-value.ts';
 import { etcdRevisionKey, historyKeyBytes, mainOf, subOf } from '../../state/mvcc/revision.ts';
@@ -16,11 +21,13 @@ import {
   backendKeyBytesMax,
   buckets,
   derivedBuckets,
+  type WriteTxn,
 } from '../../storage/backend/backend.ts';
 import { mismatchText } from '../../storage/backend/checksums/damage.ts';
 import {
   isInline,
   isIntact,
+  isKeyIntact,
   keyCrcOf,
   matchesSide,
   sideKey,
@@ -109,6 +116,8 @@ class Salvage {
   readonly #wholeUpTo: Uint8Array | undefined;
   readonly #hasChecksums: boolean;
   #unreadable = 0;
+  /** The newest revision of which only the value is damaged. */
+  #lostRevision = 0;
 
   constructor(
     file: LmdbFile,
@@ -163,6 +172,7 @@ class Salvage {
       ) {
         writeEnabled(txn, true);
       }
+      if (rebuilds && 'history' in this.#lostEntries) this.#compactHistory(txn);
       if ('index' in this.#lostEntries || 'index_long' in this.#lostEntries) skipOrphanSweep(txn);
     });
     await this.#backend.checkpoint();
@@ -171,6 +181,12 @@ class Salvage {
       unreadable: this.#unreadable,
       lostEntries: this.#lostEntries,
     };
+  }
+
+  /** A watch or a read of an earlier revision would otherwise miss the lost versions silently. */
+  #compactHistory(txn: WriteTxn): void {
+    const revision = Math.max(this.#lostRevision, ...Object.values(readRevisionMarks(txn)));
+    txn.put('meta', scheduledCompactKey, etcdRevisionKey(revision, 0, false));
   }
 
   #beginCounting(): void {
@@ -240,7 +256,12 @@ class Salvage {
         copied();
         continue;
       }
-      if (!this.#isIntact('history', key, record)) continue;
+      if (!this.#isIntact('history', key, record)) {
+        if (isKeyIntact('history', keyCrcOf(key), record, 0, record.length)) {
+          this.#lostRevision = mainOf(key);
+        }
+        continue;
+      }
       const problem = recordProblem(key, record);
       if (problem === undefined) {
         copied();

@@ -28,6 +28,7 @@ import { silentLog } from '../../../base/log.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { limits } from '../../config/limits.ts';
 import { exportBuckets } from '../../state/apply/state-transfer.ts';
+import { scheduledCompactKey } from '../../state/mvcc/compaction.ts';
 import { historyKey } from '../../state/mvcc/revision.ts';
 import type { Changes } from '../../storage/backend/backend.ts';
 import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
@@ -51,6 +52,7 @@ before(async () => {
 after(() => rmSync(root, { recursive: true }));
 
 const data = (dir: string): string => join(dir, 'state.lmdb');
+const compactionKey = Buffer.from(scheduledCompactKey).toString('hex');
 let copies = 0;
 const newDir = (): string => join(root, `dir-${copies++}`);
 
@@ -202,7 +204,7 @@ test('a damaged history keeps all other versions, with consistent tables', async
     const { lostEntries } = JSON.parse(out) as { lostEntries: Record<string, number> };
     const kept = new Set(contents(sample));
     for (const line of contents(output)) {
-      const isMadeUp = line.startsWith('auth ');
+      const isMadeUp = line.startsWith('auth ') || line.startsWith(`meta ${compactionKey} `);
       assert.ok(kept.has(line) || isMadeUp, `seed ${seed}: ${line} ${err}`);
     }
     const report = await checkDir(output, '');

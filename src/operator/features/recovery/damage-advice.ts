@@ -72,7 +72,7 @@ function salvageSteps(
     { action: 'stop all members', command: advice.patch(cluster, { hibernate: true }) },
     { action: 'once they have stopped, copy all but the damaged records', command: run(rebuild) },
     {
-      action: 'if you accept what is lost, and the only damage left is history-gap, use the copy',
+      action: 'if the copy is whole, and you accept what is lost, use it',
       command: run('test -d salvaged && mv data damaged && mv salvaged data'),
     },
     ...(close ? [{ action: 'delete that pod', command: close }] : []),
