@@ -74,10 +74,10 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
     ['whole-entries', 21, /read of .* and the log gives|keys off/],
     ['proposal-terms', 5, /repeats a request/],
     ['read-quorum', 24, /read of .* \(newest\) .* outside of/],
-    ['read-commit', 5, /beyond the last index/],
+    ['read-commit', 12, /beyond the last index/],
     ['counted-compaction', 4, /counts .* and a scan/],
-    ['counted-slices', 132, /counts .* and a scan/],
-    ['suspicion-timeout', 122, /a needless election/],
+    ['counted-slices', 64, /counts .* and a scan/],
+    ['suspicion-timeout', 146, /a needless election/],
     ['best-candidate', 7, /no write within|split the vote/],
   ] as const) {
     test(`the simulation finds the fault that comes back without ${repair}`, async () => {
