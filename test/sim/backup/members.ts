@@ -92,7 +92,8 @@ class Link {
     switch (method) {
       case 'Status': {
         const position = { raftIndex: data.index, raftAppliedIndex: data.index, raftTerm: term };
-        return { header, leader, version: member.origin ? '3.7.0' : '3.5.15', ...position };
+        const version = member.origin ? '3.7.0' : '3.5.15';
+        return { header, leader, version, errors: [], ...position };
       }
       case 'MemberList': {
         const listed = all.map(({ id }, at) => ({ ID: id, name: endpoints[at], isLearner: false }));
