@@ -1,6 +1,7 @@
 /** What a state does with a damaged record, and that it finds nothing in an intact store. */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -26,6 +27,7 @@ import {
   type InternalRaftRequestInit,
 } from '../../proto/generated/etcdserverpb.ts';
 import { runDb } from '../db/db.ts';
+import { isLeaf, keyAt, keyCountOf, nodeAt } from '../storage/backend/lmdb/lmdb-page.ts';
 import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
 import type { LiveState } from './live-state.ts';
 import { systemMachine } from './machine.ts';
@@ -99,6 +101,25 @@ test('a write that needs a damaged record is refused, and its entry is not appli
   const { currentRevision } = state.current.store;
   assert.throws(() => apply(state, { put: { key } }), { exitReason: 'DamagedData' });
   assert.equal(state.current.store.currentRevision, currentRevision);
+  await state.close();
+});
+
+test('a commit that a damaged key misleads starts a walk, although no read fails', async () => {
+  const copy = await sample.copyTo(newDir());
+  const state = await copy.open({ walks: true });
+  // The keys are in the cache from here on, so only their commit searches the file.
+  await answersOf(state);
+  const file = await copy.file();
+  const { page } = mapOf(file).pages.find((one) => one.table === 'index' && isLeaf(one.page))!;
+  const middle = keyAt(page, nodeAt(page, (keyCountOf(page) - 1) >> 1));
+  const handle = await open(join(await copy.stateDir(), dataName), 'r+');
+  await handle.write('z', middle.byteOffset - file.byteOffset);
+  await handle.close();
+  const found = new Promise<void>((resolve) => void state.damage.onChange(resolve));
+  putAll(state, 'misled');
+  await state.current.backend.drain();
+  await found;
+  assert.match(state.damage.finding ?? '', /index/);
   await state.close();
 });
 

@@ -78,7 +78,8 @@ class CheckedBackend implements Store {
 
   /** Nothing can be appended to a history whose last key has grown, so a failure looks at that. */
   commit(parts: Iterable<Changes>, isWhole?: boolean): Promise<void> {
-    return this.#below.commit(sealParts(parts, this.#below.latest), isWhole).catch((error) => {
+    const sealed = sealParts(parts, this.#below.latest, this.#listener);
+    return this.#below.commit(sealed, isWhole).catch((error) => {
       try {
         const last = { reverse: true, limit: 1, keysOnly: true };
         Array.from(this.latest.range('history', emptyBytes, undefined, last));

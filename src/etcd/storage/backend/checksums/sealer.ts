@@ -1,4 +1,5 @@
 import { assert } from '../../../../base/assert.ts';
+import { emptyBytes } from '../../../../base/bytes.ts';
 import type { Bucket, ChangeRef, Changes, ReadTxn, WriteTxn } from '../backend.ts';
 import { ValueRef, viewOf } from '../value-ref.ts';
 import { ChunkPool, hashKey, PendingWrites } from '../write-behind/pending-writes.ts';
@@ -33,6 +34,8 @@ class Sealer {
   readonly #findOld: FindOld;
   readonly #setSide: SetSide;
   readonly #added = noSums();
+  /** How many records the index gains. */
+  indexGrowth = 0;
 
   constructor(findOld: FindOld, setSide: SetSide) {
     this.#findOld = findOld;
@@ -49,11 +52,15 @@ class Sealer {
       const side = value && sideValue(keyCrc, value, valueStart, end);
       return this.#setSide(sideKey(bucket, key, keyStart, keyEnd), side);
     }
-    let sum = this.#added[bucket];
-    if (change.replaced !== undefined) sum -= change.replaced;
-    else if (!isAppend && this.#findOld(bucket, viewOf(key, keyStart, keyEnd), scratchPlace)) {
-      sum -= termOf(bucket, keyCrc, scratchPlace.bytes, scratchPlace.end);
+    let { replaced } = change;
+    if (replaced === undefined) {
+      const isThere =
+        !isAppend && this.#findOld(bucket, viewOf(key, keyStart, keyEnd), scratchPlace);
+      replaced = isThere ? termOf(bucket, keyCrc, scratchPlace.bytes, scratchPlace.end) : 0;
     }
+    if (bucket === 'index')
+      this.indexGrowth += Number(value !== undefined) - Number(replaced !== 0);
+    let sum = this.#added[bucket] - replaced;
     if (value !== undefined) {
       assert(hasRoom(bucket, value, valueStart, end), 'a record has room for its checksum');
       sum += seal(bucket, keyCrc, value, valueStart, end);
@@ -69,9 +76,20 @@ class Sealer {
   }
 }
 
-/** Yields each part with its checksums, once the part before it is committed to `stored`. */
-export function* sealParts(parts: Iterable<Changes>, stored: ReadTxn): Iterable<Changes> {
+/**
+ * Yields each part with its checksums, once the part before it is committed to `stored`.
+ *
+ * A commit's own searches verify nothing. If a damaged key misleads one, the record that it should
+ * replace or delete stays, and the index ends up with more records than expected.
+ */
+export function* sealParts(
+  parts: Iterable<Changes>,
+  stored: ReadTxn,
+  listener: DamageListener,
+): Iterable<Changes> {
+  const indexRecords = (): number => stored.count('index', emptyBytes, undefined);
   for (const part of parts) {
+    const before = indexRecords();
     const sides = new PendingWrites(pool);
     const earlier = part.isEachKeyOnce === true ? undefined : new EarlierChanges();
     const sealer = new Sealer(
@@ -92,6 +110,7 @@ export function* sealParts(parts: Iterable<Changes>, stored: ReadTxn): Iterable<
       },
     };
     sides.release();
+    if (indexRecords() !== before + sealer.indexGrowth) listener.suspect();
   }
 }
 
