@@ -35,10 +35,11 @@ import { walkStore } from './store-walk.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'damaged-store-'));
 const sample = new StoreOnDisk(join(root, 'sample'));
+let earlier: StoreMap;
 let copies = 0;
 const newDir = (): string => join(root, `copy-${copies++}`);
 
-before(() => sample.fill());
+before(async () => (earlier = mapOf(await sample.fill())));
 after(() => rmSync(root, { recursive: true }));
 
 function flipLast(bytes: Buffer): void {
@@ -120,6 +121,21 @@ test('a commit that a damaged key misleads starts a walk, although no read fails
   await state.current.backend.drain();
   await found;
   assert.match(state.damage.finding ?? '', /index/);
+  await state.close();
+});
+
+test('an event that comes from an outdated index is not served after the walk', async () => {
+  const firstLeaf = ({ pages }: StoreMap) =>
+    pages.find(({ table, page }) => table === 'index' && isLeaf(page))!.page;
+  const copy = await sample.copyTo(newDir(), (map) =>
+    firstLeaf(earlier).copy(firstLeaf(map), 8, 8),
+  );
+  const unaware = await copy.open({ walks: false });
+  void apply(unaware, { put: { key: keyOf(0) } });
+  await unaware.close();
+  const state = await copy.open({ walks: true });
+  const { store } = state.current;
+  assert.throws(() => store.changes(store.currentRevision, 1), DamageError);
   await state.close();
 });
 

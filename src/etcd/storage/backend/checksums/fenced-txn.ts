@@ -92,6 +92,10 @@ export class FencedTxn implements WriteTxn, PinnedRead {
     to: Uint8Array | undefined,
     options?: RangeOptions,
   ): Iterable<Entry> {
+    // Entries that were applied to an outdated index have left wrong events with right checksums.
+    const mayBeWrong = bucket === 'history' && this.#fence.holesOf('index').length > 0;
+    // A start reads backwards, and only to learn the last revision.
+    if (mayBeWrong && options?.reverse !== true) throw this.#fence.errorAt(bucket, from, 'from');
     const holes = this.#fence.holesOf(bucket).filter((hole) => overlaps(hole, from, to));
     if (holes.length === 0) return yield* this.#below.range(bucket, from, to, options);
     let [start, end] = [from, to];
