@@ -23,6 +23,8 @@ import {
   type Entry,
 } from '../storage/backend/backend.ts';
 import { BulkLoad } from '../storage/backend/bulk-load/bulk-load.ts';
+import { withChecksums } from '../storage/backend/checksums/checked-backend.ts';
+import { indexRoom, keyCrcOf, seal } from '../storage/backend/checksums/record-checksum.ts';
 import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
 import { ValueRef } from '../storage/backend/value-ref.ts';
 import type { Disk } from '../storage/file-system/disk.ts';
@@ -41,13 +43,17 @@ const common = { disk: nodeDisk, log: silentLog };
 function contents(backend: Backend): string[] {
   return backend.read((txn) =>
     buckets
-      .filter((bucket) => bucket !== 'local')
+      .filter((bucket) => bucket !== 'local' && bucket !== 'checksums')
       .flatMap((bucket) =>
         Array.from(txn.range(bucket, emptyBytes, undefined), (entry) =>
           [bucket, ...entry.map((bytes) => hash('sha1', bytes))].join(),
         ),
       ),
   );
+}
+
+function newMemoryStore(): Backend {
+  return withChecksums(Object.assign(new MemoryBackend(), { hasChecksums: true }));
 }
 
 function sourceOf(entries: Readonly<Record<string, readonly Entry[]>>): BucketImport {
@@ -71,7 +77,7 @@ function assertSoundTrees(dir: string): void {
 }
 
 async function assertLikeImported(source: BucketImport, heldBytesMax: number): Promise<string> {
-  const expected = new MemoryBackend();
+  const expected = newMemoryStore();
   await importBuckets(expected, source, yieldToLoop);
   const path = newDir();
   const found = await fillState({ ...common, path, heldBytesMax }, source, contents);
@@ -113,7 +119,7 @@ test('pages are not overwritten while a slow disk still reads them', async () =>
   const disk = beforeWrites(async () => {
     for (let turn = 0; turn < 20; turn++) await yieldToLoop();
   });
-  const expected = new MemoryBackend();
+  const expected = newMemoryStore();
   await importBuckets(expected, source, yieldToLoop);
   const found = await fillState({ ...common, disk, path: newDir() }, source, contents);
   assert.deepEqual(found, contents(expected));
@@ -145,8 +151,10 @@ test('lmdb finds, changes and deletes the entries of loaded trees of any shape',
     const keyBytes = (): number => (round % 2 === 0 ? 0 : random.below(backendKeyBytesMax - 8));
     const entries = Array.from({ length: 1 + random.below(round % 3 === 2 ? 9 : 300) }, (_, i) => {
       const key = Buffer.from(`${random.below(99)}/${i}`.padEnd(backendKeyBytesMax - keyBytes()));
-      const edge = [0, 2_023 - key.length, 4_069][random.below(3)] as number;
-      return [key, Buffer.alloc(edge + random.below(8), i)] as const;
+      const edge = [5, 2_023 - key.length, 4_069][random.below(3)] as number;
+      const value = Buffer.alloc(edge + random.below(8), i).fill(indexRoom.flag, 0, 1);
+      seal('index', keyCrcOf(key), value, 0, value.length);
+      return [key, value] as const;
     });
     const dir = newDir();
     await (await openState(dir)).close();
