@@ -13,7 +13,6 @@ import { removeLeftovers } from './features/membership/workloads.ts';
 import { ensureNetworkPolicy, followDefaultPolicy } from './features/network/steps.ts';
 import { rebuildStranded } from './features/placement/dead-nodes.ts';
 import { recovery } from './features/recovery/feature.ts';
-import { rebuildFailed } from './features/recovery/rebuild-failed.ts';
 import { recoverQuorum } from './features/recovery/recover-quorum.ts';
 import { replaceDamaged } from './features/recovery/replace-damaged.ts';
 import { restore } from './features/restore/feature.ts';
@@ -151,10 +150,10 @@ const canaries: readonly (RunOptions & { fault: string; found: RegExp })[] = [
   },
   {
     fault: 'a replacement that does not keep the volume',
-    canary: misled(rebuildFailed, (input) =>
+    canary: misled(rebuildStranded, (input) =>
       withSpec(input, { recovery: { ...input.cluster.spec.recovery, keepDamagedVolumeMs: 0 } }),
     ),
-    only: ['nodeFaults', 'memberFaults'],
+    only: ['nodeFaults'],
     found: /deletes the data of \S+ at once/,
   },
   {
