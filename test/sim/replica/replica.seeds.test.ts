@@ -4,7 +4,7 @@ import { sim } from '../sim-process.ts';
 import { plannedSteps, stepFaults } from './steps.ts';
 
 /** Together they reach all that is asserted. After a change, other seeds may be needed for that. */
-const seeds = [1, 6, 15, 22, 25, 28, 31];
+const seeds = [4, 5, 7, 12, 45];
 
 const rare = [
   'planned promotion',
