@@ -105,6 +105,15 @@ test('a write that needs a damaged record is refused, and its entry is not appli
   await state.close();
 });
 
+test("damage to a deleted key's record in graves refuses no write of the live keys around it", async () => {
+  const copy = await sample.copyTo(newDir(), damage('graves', keyOf(25)));
+  const state = await copy.open({ walks: true });
+  await assert.rejects(check(state, { put: { key: keyOf(25) } }), DamageError);
+  await check(state, { put: { key: keyOf(24) } });
+  await check(state, { deleteRange: { key: keyOf(26), rangeEnd: keyOf(40) } });
+  await state.close();
+});
+
 test('a commit that a damaged key misleads starts a walk, although no read fails', async () => {
   const copy = await sample.copyTo(newDir());
   const state = await copy.open({ walks: true });

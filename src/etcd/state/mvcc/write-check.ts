@@ -56,7 +56,7 @@ export function checkWrite(
   ahead: Pick<ReadAhead, 'isWorthwhile' | 'all' | 'query'>,
   nextTurn: () => Promise<void>,
 ): Promise<void> | undefined {
-  const check = new WriteCheck(index, depth);
+  const check = new WriteCheck(index, depth, backend.hasHoleIn?.('graves') === true);
   const step = (keysMax = bounds.keysMax): void =>
     backend.read((txn) => check.step(txn, new Budget(keysMax, bounds.bytesMax)));
   const rest = async (): Promise<void> => {
@@ -85,9 +85,11 @@ class WriteCheck {
   readonly #index: KeyIndex;
   readonly #isThorough: boolean;
   readonly #hasAuth: boolean;
+  readonly #hasHoleInGraves: boolean;
   #spans: Span[] | undefined;
 
-  constructor(index: KeyIndex, { isThorough, hasAuth }: CheckDepth) {
+  constructor(index: KeyIndex, { isThorough, hasAuth }: CheckDepth, hasHoleInGraves: boolean) {
+    this.#hasHoleInGraves = hasHoleInGraves;
     this.#hasAuth = hasAuth;
     this.#index = index;
     this.#isThorough = isThorough;
@@ -180,7 +182,9 @@ class WriteCheck {
     if (this.#isThorough) {
       const lease = scratchHead.leaseIn(record);
       if (lease !== 0n) isAttached(txn, lease, key);
-      if (key.length <= shortKeyBytesMax) txn.get('graves', key);
+      // A live key has no record there, so only a hole can stop its deletion.
+      const needsGrave = tombstone || this.#hasHoleInGraves;
+      if (needsGrave && key.length <= shortKeyBytesMax) txn.get('graves', key);
     }
     if (!hasValue || tombstone) return 0;
     findKeyValue(txn, main, sub, scratchValue);

@@ -219,6 +219,8 @@ export interface Backend {
   load(bucket: Bucket, keys: readonly Uint8Array[]): Promise<void>;
   /** Like `load`, for the first committed entries of a range. */
   loadRange(bucket: Bucket, range: RangeToLoad): Promise<LoadedRange>;
+  /** Whether a walk has found a damaged page in this table. */
+  hasHoleIn?(bucket: Bucket): boolean;
   /** Must not be used while a `write` callback runs. */
   pin(): PinnedRead;
   /**
