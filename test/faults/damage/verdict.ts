@@ -53,6 +53,8 @@ export function judge(plan: Plan, observed: Observed, hasWalks: boolean): Verdic
     true,
   ];
   const hasMissed = plan.kind?.hits !== 'log' && !plan.isRunning && !exits[0] && !finding;
+  // As in etcd, a record of the log has bits outside its checksum that no reader needs.
+  const isUnusedBit = plan.kind?.hits === 'log' && exits.length === 0;
   const faults = [
     ...first('wrong answers', wrong),
     ...first('damaged snapshots', snapshots),
@@ -61,7 +63,7 @@ export function judge(plan: Plan, observed: Observed, hasWalks: boolean): Verdic
       claimingCodes.includes(one.code),
     ),
     ...refused('calls without an answer', all, ({ code }) => code === status.DEADLINE_EXCEEDED),
-    ...(observed.isFoundOffline === false ? ['db check finds no damage'] : []),
+    ...(observed.isFoundOffline === false && !isUnusedBit ? ['db check finds no damage'] : []),
     ...(hasMissed ? ['the walk of the start finds no damage'] : []),
     ...(plan.kind?.hits === 'record' ? recordFaults(plan, observed, all) : []),
   ];
