@@ -520,7 +520,9 @@ function expected(alert: AlertName, severity: string, says: string | undefined):
   const [member, resource] = [/main-\d/.exec(says)?.[0], /queue for (\w+)/.exec(says)?.[1]];
   const reason = /for good \((\w+)/.exec(says)?.[1];
   const ofPrefix = alert.startsWith('EtcdPrefix') && { prefix };
-  const own = alert === 'EtcdClientsAtRisk' ? client : { member, resource, reason, ...ofPrefix };
+  const finding = /store of main-\d: "(.*)"/.exec(says)?.[1];
+  const named = { member, resource, reason, finding, ...ofPrefix };
+  const own = alert === 'EtcdClientsAtRisk' ? client : named;
   const exp_labels = { severity, namespace: 'db', name: 'main', ...own };
   const exp_annotations = {
     summary: `EtcdCluster db/main ${says}`,
