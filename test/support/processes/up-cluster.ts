@@ -210,17 +210,16 @@ export async function withClient<T>(
   up: UpCluster,
   body: (client: EtcdClient) => Promise<T>,
 ): Promise<T> {
-  const endpoint = new URL(up.status().endpoints[0] ?? '').host;
-  const client = new EtcdClient(endpoint, 10_000);
-  try {
-    // Retry in case the leader changes; the commands are idempotent.
-    const { answer } = await until('the cluster answers', async () => ({
-      answer: await body(client),
-    }));
-    return answer;
-  } finally {
-    client.close();
-  }
+  // Retry in case the leader changes, or that member is replaced; the commands are idempotent.
+  const { answer } = await until('the cluster answers', async () => {
+    const client = new EtcdClient(new URL(up.status().endpoints[0] ?? '').host, 10_000);
+    try {
+      return { answer: await body(client) };
+    } finally {
+      client.close();
+    }
+  });
+  return answer;
 }
 
 /** Guards against a recorded pid having been reused by another process. */
