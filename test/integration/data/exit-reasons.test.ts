@@ -161,7 +161,7 @@ const damages: readonly (readonly [string, Damage, RegExp])[] = [
   [
     'a store whose pages are wiped in place',
     (one) => rewrite(inside(one, store), (bytes) => bytes.fill(0, 16_384)),
-    /MDB_(CORRUPTED|PAGE_NOTFOUND|INVALID)/,
+    /page \d+ of the table of tables is wrong/,
   ],
 ];
 

@@ -4,7 +4,7 @@ import { exitError } from '../../../../base/reports/exit-reason.ts';
 import type { Bucket, FileCommit } from '../backend.ts';
 import type { PageRun } from '../prefetch/page-loader.ts';
 import type { WalkOptions } from '../replaceable-backend.ts';
-import { newestMeta } from './lmdb-page.ts';
+import { newestMeta, tablesName } from './lmdb-page.ts';
 import { pageBytes, readMetaPages } from './prepare-file.ts';
 import { type TreeProblem, TreeWalk, type TreeWalkParts } from './tree-walk.ts';
 
@@ -58,5 +58,6 @@ function fileOf(fd: number): Pick<TreeWalkParts, 'read' | 'filePages'> {
 
 function findingOf({ kind, table, page, message }: TreeProblem): string {
   if (kind === 'checksum') return message;
-  return `${page === undefined ? '' : `page ${page} of `}the table ${table} is wrong: ${message}`;
+  const name = table === tablesName ? table : `table ${table}`;
+  return `${page === undefined ? '' : `page ${page} of `}the ${name} is wrong: ${message}`;
 }
