@@ -14,7 +14,7 @@ const crippling = [
   'grpc-keepalive-timeout',
   'corrupt-check-time',
 ];
-const unknownToEtcd = ['force-new-cluster-bump-from'];
+const unknownToEtcd = ['force-new-cluster-bump-from', 'store-check-interval'];
 
 function allFlagsAt(value: number): readonly string[] {
   return flagTable
