@@ -7,9 +7,15 @@ import { decodeKeyValue } from '../../../src/proto/generated/mvccpb.ts';
 import { pick } from '../../sim/operator/draw.ts';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
 import { storeFiles } from '../../support/storage/damage.ts';
+import {
+  mapBbolt,
+  mapLmdb,
+  type Span,
+  type StoredRecord,
+  type Table,
+} from '../../support/storage/store-map.ts';
 import { newestSegment, readFrames } from '../../support/storage/wal-frames.ts';
 import { shuffled } from './calls.ts';
-import { mapBbolt, mapLmdb, type Span, type StoredRecord, type Table } from './store-map.ts';
 import { keys as allKeys } from './written.ts';
 
 /** A checksum covers a `record` and the `log`. Only a walk can find damage to the `tree`. */

@@ -7,22 +7,7 @@ import { silentLog } from '../../../src/base/log.ts';
 import { SimpleTokens } from '../../../src/etcd/state/auth/simple-token.ts';
 import { LiveState } from '../../../src/etcd/state/live-state.ts';
 import { systemMachine } from '../../../src/etcd/state/machine.ts';
-import {
-  childAt,
-  isLeaf,
-  keyAt,
-  keyCountOf,
-  newestMeta,
-  nodeAt,
-  nodeFlag,
-  nodeFlagsAt,
-  overflowStartAt,
-  readRoot,
-  tableNameAt,
-  tablesName,
-  valueLengthAt,
-  valueStartAt,
-} from '../../../src/etcd/storage/backend/lmdb/lmdb-page.ts';
+import { tablesName } from '../../../src/etcd/storage/backend/lmdb/lmdb-page.ts';
 import { dataName, pageBytes } from '../../../src/etcd/storage/backend/lmdb/prepare-file.ts';
 import { DataDir } from '../../../src/etcd/storage/data-dir/data-dir.ts';
 import { nodeDisk } from '../../../src/etcd/storage/file-system/node-disk.ts';
@@ -34,6 +19,7 @@ import {
   type RangeRequestInit,
 } from '../../../src/proto/generated/etcdserverpb.ts';
 import { confChangeEntry, requestEntry } from '../member/state-machine.ts';
+import { mapLmdb, type Span } from './store-map.ts';
 
 /** These are views of the file's bytes, so a test damages them in place. */
 export type StoredRecord = { readonly table: string; readonly key: Buffer; readonly value: Buffer };
@@ -191,26 +177,21 @@ export async function answersOf(state: LiveState): Promise<Map<string, string>> 
 
 /** Finds the pages and the records of the newest commit. */
 export function mapOf(file: Buffer): StoreMap {
-  const map: StoreMap = { records: [], pages: [] };
-  const visit = (table: string, number: number | undefined): void => {
-    if (number === undefined) return;
-    const page = file.subarray(number * pageBytes, (number + 1) * pageBytes);
-    map.pages.push({ table, page });
-    for (let i = 0; i < keyCountOf(page); i++) {
-      const node = nodeAt(page, i);
-      if (!isLeaf(page)) visit(table, childAt(page, node));
-      else if (table === tablesName) {
-        visit(tableNameAt(page, node), readRoot(page, valueStartAt(page, node)).page);
-      } else {
-        const isLarge = nodeFlagsAt(page, node) === nodeFlag.bigData;
-        const at = isLarge
-          ? overflowStartAt(page, node)
-          : number * pageBytes + valueStartAt(page, node);
-        const value = file.subarray(at, at + valueLengthAt(page, node));
-        map.records.push({ table, key: keyAt(page, node), value });
-      }
-    }
+  const view = ({ start, end }: Span): Buffer => file.subarray(start, end);
+  const tables = mapLmdb(file).filter(({ name }) => name !== 'free list');
+  return {
+    records: tables
+      .filter(({ name }) => name !== tablesName)
+      .flatMap(({ name: table, records }) =>
+        records.map(({ key, value }) => ({ table, key: view(key), value: view(value) })),
+      ),
+    pages: tables.flatMap(({ name: table, pages }) =>
+      pages
+        .filter(({ kind }) => kind !== 'overflow')
+        .map(({ number }) => ({
+          table,
+          page: file.subarray(number * pageBytes, (number + 1) * pageBytes),
+        })),
+    ),
   };
-  visit(tablesName, newestMeta(file).tables.page);
-  return map;
 }

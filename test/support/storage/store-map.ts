@@ -38,9 +38,6 @@ export type Table = {
   readonly records: StoredRecord[];
 };
 
-/** The tree that has the roots of the others. */
-const rootTable = 'list of tables';
-
 const span = (start: number, bytes: number): Span => ({ start, end: start + bytes });
 
 export function mapLmdb(file: Buffer): Table[] {
@@ -81,7 +78,7 @@ export function mapLmdb(file: Buffer): Table[] {
     }
   };
   const meta = lmdb.newestMeta(file);
-  addTable(rootTable, meta.tables);
+  addTable(lmdb.tablesName, meta.tables);
   addTable('free list', meta.freeList);
   return tables;
 }
@@ -123,6 +120,6 @@ export function mapBbolt(file: Buffer): Table[] {
     .flatMap((at) => bbolt.maybeReadMeta(file.subarray(at + bbolt.PAGE_HEADER_BYTES)) ?? [])
     .sort((a, b) => Number(b.txid - a.txid));
   assert.equal(meta?.pageBytes, pageBytes, "the size of bbolt's pages");
-  addTable(rootTable, meta.root * pageBytes);
+  addTable(lmdb.tablesName, meta.root * pageBytes);
   return tables;
 }
