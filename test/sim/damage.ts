@@ -98,9 +98,7 @@ export class Damage {
     const dice = this.#dice;
     const kind = dice.pick(damageKinds);
     const isLoss = !(kind in flips);
-    // A commit's search can pass a damaged key that no read has met, and misplace a sound record.
-    const isOfTree = isLoss || kind === 'a bit of a key';
-    if (dice.chance(0.3) || (isOfTree && !dice.losesWhileRunning)) {
+    if (dice.chance(0.3) || (isLoss && !dice.losesWhileRunning)) {
       const { life } = node;
       if (dice.chance(0.5)) node.kill(plan.electionMs / 5, 'fails');
       else void node.stop(plan.electionMs / 5);
@@ -112,7 +110,7 @@ export class Damage {
     world.tell('fault', `${kind} of the ${state} ${node.name}`, { record });
     world.count(kind);
     world.count(`damage to a ${state} member`);
-    node.damaged(isOfTree);
+    node.damaged(isLoss);
   }
 
   /** Every version of the store that has the record shares its bytes, as it would share a page. */

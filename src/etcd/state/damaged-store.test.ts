@@ -27,7 +27,7 @@ import {
   type InternalRaftRequestInit,
 } from '../../proto/generated/etcdserverpb.ts';
 import { runDb } from '../db/db.ts';
-import { isLeaf, keyAt, keyCountOf, nodeAt } from '../storage/backend/lmdb/lmdb-page.ts';
+import { isLeaf } from '../storage/backend/lmdb/lmdb-page.ts';
 import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
 import type { LiveState } from './live-state.ts';
 import { systemMachine } from './machine.ts';
@@ -114,24 +114,47 @@ test("damage to a deleted key's record in graves refuses no write of the live ke
   await state.close();
 });
 
-test('a commit that a damaged key misleads starts a walk, although no read fails', async () => {
-  const copy = await sample.copyTo(newDir());
-  const state = await copy.open({ walks: true });
-  // The keys are in the cache from here on, so only their commit searches the file.
-  await answersOf(state);
-  const file = await copy.file();
-  const { page } = mapOf(file).pages.find((one) => one.table === 'index' && isLeaf(one.page))!;
-  const middle = keyAt(page, nodeAt(page, (keyCountOf(page) - 1) >> 1));
-  const handle = await open(join(await copy.stateDir(), dataName), 'r+');
-  await handle.write('z', middle.byteOffset - file.byteOffset);
+/** Overwrites the end of a key in the index of an open store. */
+async function overwriteKey(store: StoreOnDisk, key: Uint8Array, end: string): Promise<void> {
+  const file = await store.file();
+  const found = mapOf(file).records.find((one) => one.table === 'index' && one.key.equals(key))!;
+  const handle = await open(join(await store.stateDir(), dataName), 'r+');
+  await handle.write(end, found.key.byteOffset - file.byteOffset + key.length - end.length);
   await handle.close();
-  const found = new Promise<void>((resolve) => void state.damage.onChange(resolve));
-  putAll(state, 'misled');
-  await state.current.backend.drain();
-  await found;
-  assert.match(state.damage.finding ?? '', /index/);
-  await state.close();
-});
+}
+
+const between = Array.from({ length: 60 }, (_, i) => utf8Bytes(`key/${1_040 + (i % 12)}-${i}`));
+for (const [what, end, written] of [
+  ['new keys in a page that is out of order', '9990', between],
+  ['updates in a page that is out of order', '9990', [21, 22, 23, 24].map(keyOf)],
+  // The damaged key stays in order. The new key comes between it and the key that it was.
+  ['a new key beside a damaged one', '1041', [utf8Bytes('key/1040-0')]],
+] as const) {
+  test(`a commit of ${what} leads to no wrong answer, also after a restart`, async () => {
+    const answers: Map<string, string>[] = [];
+    for (const isDamaged of [false, true]) {
+      const copy = await sample.copyTo(newDir());
+      let state = await copy.open({ walks: true });
+      // The lookups come from the cache from here on, so only the commit searches the file.
+      for (const key of written) range(state, { key });
+      if (isDamaged) await overwriteKey(copy, keyOf(20), end);
+      for (const key of written) void apply(state, { put: { key } });
+      assert.equal(state.damage.finding, undefined);
+      await state.current.backend.drain();
+      assert.equal(state.damage.finding !== undefined, isDamaged);
+      answers.push(await answersOf(state));
+      await state.close();
+      state = await copy.open({ walks: true });
+      answers.push(await answersOf(state));
+      await state.close();
+    }
+    for (const damaged of answers.slice(2)) {
+      const other = [...damaged].filter(([asked, answer]) => answer !== answers[0]?.get(asked));
+      assert.deepEqual(new Set(other.map(([, answer]) => answer)), new Set([refused]));
+      assert.notEqual(damaged.get('get 290'), refused);
+    }
+  });
+}
 
 test('an event that comes from an outdated index is not served after the walk', async () => {
   const firstLeaf = ({ pages }: StoreMap) =>

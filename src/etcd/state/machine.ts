@@ -1,9 +1,9 @@
 import { type Clock, systemClock } from '../../base/clock.ts';
 import { systemTurns, type Turns } from '../../base/end-of-turn.ts';
 import { type Limits, limits } from '../config/limits.ts';
-import type { Backend, CommittingBackend } from '../storage/backend/backend.ts';
+import type { Backend } from '../storage/backend/backend.ts';
+import type { Store } from '../storage/backend/checksums/checked-backend.ts';
 import { LmdbBackend, type LmdbOptions } from '../storage/backend/lmdb/lmdb-backend.ts';
-import type { FileBackend } from '../storage/backend/replaceable-backend.ts';
 import type { Disk } from '../storage/file-system/disk.ts';
 import { nodeDisk } from '../storage/file-system/node-disk.ts';
 import { volumeSpace } from '../storage/file-system/volume-space.ts';
@@ -23,7 +23,7 @@ export type Machine = {
 /** The files that do not go through `Disk`, because they are mapped or read synchronously. */
 export interface Stores {
   /** Opens the store in a folder at its last checkpoint; an empty one if there is none. */
-  open(options: LmdbOptions): Promise<CommittingBackend & FileBackend>;
+  open(options: LmdbOptions): Promise<Store>;
   /**
    * Builds a durable store in a new folder from etcd's buckets, and lets `change` add to it. After
    * a crash or an abort the folder is useless.

@@ -1,6 +1,6 @@
 import type { Log } from '../../base/log.ts';
 import { DamageError, EtcdError } from '../../proto/errors.ts';
-import type { DamageListener, WalkFinding } from '../storage/backend/checksums/damage.ts';
+import type { DamageListener, Hole, WalkFinding } from '../storage/backend/checksums/damage.ts';
 import type { ReplaceableBackend } from '../storage/backend/replaceable-backend.ts';
 import { readDamageRecord, writeDamageRecord } from '../storage/data-dir/damage-record.ts';
 import type { DataDir } from '../storage/data-dir/data-dir.ts';
@@ -42,6 +42,7 @@ export class StoreChecker implements DamageListener {
   /** Counts the reports of reads, so that a walk does not clear one that came after its start. */
   #reports = 0;
   #unfinishedWalks = 0;
+  #indexHoles: readonly Hole[] = [];
   #recorded = Promise.resolve();
   #running: Promise<void> | undefined;
 
@@ -49,9 +50,15 @@ export class StoreChecker implements DamageListener {
     this.#parts = parts;
   }
 
-  found(finding: string): void {
+  found(finding: string, hole?: Hole): void {
+    if (hole !== undefined) {
+      this.#fence(hole);
+      this.#indexHoles = this.#backend?.holesOf('index') ?? [];
+    }
+    const wasKnown = this.#parts.damage.finding !== undefined;
     this.#note(finding);
     this.#reports += 1;
+    if (hole !== undefined && wasKnown) void this.#record(this.#unfinishedWalks);
   }
 
   suspect(): void {
@@ -71,7 +78,9 @@ export class StoreChecker implements DamageListener {
       this.#running = this.#repeat(storeCheckMs, Promise.resolve(true));
       return;
     }
-    const { finding, unfinishedWalks } = await readDamageRecord(dir, disk);
+    const { finding, indexHoles, unfinishedWalks } = await readDamageRecord(dir, disk);
+    this.#indexHoles = indexHoles;
+    for (const hole of indexHoles) backend.fence(hole);
     if (finding !== undefined) damage.found(finding);
     this.#unfinishedWalks = unfinishedWalks;
     this.#isStarting = true;
@@ -91,8 +100,9 @@ export class StoreChecker implements DamageListener {
   /** A store that a snapshot has replaced is new. One that is reopened has lost its fence. */
   follow(backend: ReplaceableBackend, how: 'replaced' | 'reopened'): void {
     this.#backend = backend;
-    if (how === 'replaced') this.#clear('a snapshot has replaced the damaged store');
-    else this.suspect();
+    if (how === 'replaced') return this.#clear('a snapshot has replaced the damaged store');
+    for (const hole of this.#indexHoles) backend.fence(hole);
+    this.suspect();
   }
 
   errorAbout(subject: string): DamageError {
@@ -167,13 +177,15 @@ export class StoreChecker implements DamageListener {
   #walkOf(backend: ReplaceableBackend, restPerWork: () => number): StoreWalk {
     const found = ({ finding, hole }: WalkFinding): void => {
       if (backend !== this.#backend) return;
-      if (hole !== undefined) {
-        backend.fence(hole);
-        this.#parts.forgetLists();
-      }
+      if (hole !== undefined) this.#fence(hole);
       this.#note(finding, 'walk');
     };
     return { ...this.#parts, backend, restPerWork, signal: this.#closing.signal, found };
+  }
+
+  #fence(hole: Hole): void {
+    this.#backend?.fence(hole);
+    this.#parts.forgetLists();
   }
 
   /** A read has seen one record. The walk that follows it shows what else is damaged. */
@@ -191,6 +203,7 @@ export class StoreChecker implements DamageListener {
     if (damage.finding === undefined) return;
     log.info(reason, { finding: damage.finding });
     this.#backend?.fence(undefined);
+    this.#indexHoles = [];
     damage.clear();
     void this.#record(this.#unfinishedWalks);
   }
@@ -200,7 +213,7 @@ export class StoreChecker implements DamageListener {
     const { dir, disk, log, damage, storeCheckMs } = this.#parts;
     if (storeCheckMs === undefined) return this.#recorded;
     this.#unfinishedWalks = unfinishedWalks;
-    const record = { finding: damage.finding, unfinishedWalks };
+    const record = { finding: damage.finding, indexHoles: this.#indexHoles, unfinishedWalks };
     this.#recorded = this.#recorded
       .then(() => writeDamageRecord(dir, disk, record))
       .catch((error: unknown) => log.warn('failed to record the check of the store', { error }));

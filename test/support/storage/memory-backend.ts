@@ -15,9 +15,10 @@ import {
   type ReadTxn,
   type WriteTxn,
 } from '../../../src/etcd/storage/backend/backend.ts';
+import type { IndexPlaces } from '../../../src/etcd/storage/backend/checksums/damage.ts';
 import type { WalkOptions } from '../../../src/etcd/storage/backend/replaceable-backend.ts';
 import type { ValueRef } from '../../../src/etcd/storage/backend/value-ref.ts';
-import { findingsIn } from './memory-walk.ts';
+import { damageAround, findingsIn } from './memory-walk.ts';
 
 /** Sorted by key. Never changed in place once it is shared with a pin or a checkpoint. */
 type Table = Entry[];
@@ -122,6 +123,11 @@ export class MemoryBackend implements CommittingBackend {
     const tables = this.tables();
     await pause();
     for (const finding of findingsIn(tables, only)) found(finding);
+  }
+
+  indexPlaces(): IndexPlaces {
+    const { index } = this.#tables;
+    return { damageAt: (key) => damageAround(index, position(index, key), key) };
   }
 
   copyTo(_dir?: string): Promise<void> {

@@ -303,8 +303,10 @@ export class MvccStore {
   checkWrite(request: Request, hasAuth = false, job?: () => Job): Promise<void> | undefined {
     if (this.isLoading) return undefined;
     const isThorough = this.#options.damage?.finding !== undefined;
+    const hasHoleInGraves = isThorough && this.#backend.hasHoleIn?.('graves') === true;
     const parts = { backend: this.#backend, index: this.#index, bounds: this.#readBounds };
-    return checkWrite(parts, request, { isThorough, hasAuth }, this.ahead, async () => {
+    const depth = { isThorough, hasHoleInGraves, hasAuth };
+    return checkWrite(parts, request, depth, this.ahead, async () => {
       await this.sharing.scheduler.turn(job?.() ?? unrefusableJob('a write'));
       this.#checkOpen();
     });

@@ -25,6 +25,8 @@ type Keys = { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array };
 export type CheckDepth = {
   /** With known damage, it also reads the ranges of the response, and the tables that it writes. */
   readonly isThorough: boolean;
+  /** Then the deletion of a live key can fail there too. */
+  readonly hasHoleInGraves: boolean;
   /** The check of a user's rights reads the keys of a put's lease. */
   readonly hasAuth: boolean;
 };
@@ -56,7 +58,7 @@ export function checkWrite(
   ahead: Pick<ReadAhead, 'isWorthwhile' | 'all' | 'query'>,
   nextTurn: () => Promise<void>,
 ): Promise<void> | undefined {
-  const check = new WriteCheck(index, depth, backend.hasHoleIn?.('graves') === true);
+  const check = new WriteCheck(index, depth);
   const step = (keysMax = bounds.keysMax): void =>
     backend.read((txn) => check.step(txn, new Budget(keysMax, bounds.bytesMax)));
   const rest = async (): Promise<void> => {
@@ -88,7 +90,7 @@ class WriteCheck {
   readonly #hasHoleInGraves: boolean;
   #spans: Span[] | undefined;
 
-  constructor(index: KeyIndex, { isThorough, hasAuth }: CheckDepth, hasHoleInGraves: boolean) {
+  constructor(index: KeyIndex, { isThorough, hasAuth, hasHoleInGraves }: CheckDepth) {
     this.#hasHoleInGraves = hasHoleInGraves;
     this.#hasAuth = hasAuth;
     this.#index = index;

@@ -113,9 +113,13 @@ export class ReplaceableBackend implements Backend {
     return this.#live.backend.hasChecksums;
   }
 
-  /** True if a walk has found the tree of this table damaged. */
+  /** True if a walk or a commit has found the tree of this table damaged. */
   hasHoleIn(bucket: Bucket): boolean {
-    return (this.#live.fence?.holesOf(bucket).length ?? 0) > 0;
+    return this.holesOf(bucket).length > 0;
+  }
+
+  holesOf(bucket: Bucket): readonly Hole[] {
+    return this.#live.fence?.holesOf(bucket) ?? [];
   }
 
   /** From now on, reads and writes in the hole fail. Undefined removes all holes. */

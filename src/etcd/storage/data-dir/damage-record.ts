@@ -1,14 +1,19 @@
 /** What the walks of this member's store have left for the next start. */
 import { join } from 'node:path';
-import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { base64, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import type { Hole } from '../backend/checksums/damage.ts';
 import { type Disk, readWholeFile, replaceFile } from '../file-system/disk.ts';
 import type { DataDir } from './data-dir.ts';
 
 export type DamageRecord = {
   readonly finding: string | undefined;
+  /** Where a commit has changed a damaged page of the index. No walk can tell that afterwards. */
+  readonly indexHoles: readonly Hole[];
   /** How many processes in a row have ended without a stop, and before their first walk did. */
   readonly unfinishedWalks: number;
 };
+
+type StoredRecord = Record<string, unknown> & { indexHoles?: [string, string | null][] };
 
 const fileName = 'damage';
 
@@ -22,19 +27,26 @@ export async function writeDamageRecord(
   if (record.finding === undefined && record.unfinishedWalks === 0) {
     return await disk.remove(join(folder, fileName));
   }
-  await replaceFile(disk, folder, fileName, utf8Bytes(`${JSON.stringify(record)}\n`));
+  const indexHoles = record.indexHoles.map(({ from, to }) => [base64(from), to && base64(to)]);
+  const text = JSON.stringify({ ...record, indexHoles });
+  await replaceFile(disk, folder, fileName, utf8Bytes(`${text}\n`));
 }
 
-/** A file that is lost or damaged does little harm, because the start's walk finds the same. */
+/** A file that is lost or damaged does little harm, because the start's walk finds the damage. */
 export async function readDamageRecord({ root }: DataDir, disk: Disk): Promise<DamageRecord> {
   try {
     const text = utf8Text(await readWholeFile(disk, join(root, 'member', fileName)));
-    const { finding, unfinishedWalks } = JSON.parse(text) as Record<string, unknown>;
+    const { finding, indexHoles = [], unfinishedWalks } = JSON.parse(text) as StoredRecord;
     return {
       finding: typeof finding === 'string' ? finding : undefined,
+      indexHoles: indexHoles.map(([from, to]) => ({
+        bucket: 'index',
+        from: Buffer.from(from, 'base64'),
+        to: to === null ? undefined : Buffer.from(to, 'base64'),
+      })),
       unfinishedWalks: Number(unfinishedWalks) || 0,
     };
   } catch {
-    return { finding: undefined, unfinishedWalks: 0 };
+    return { finding: undefined, indexHoles: [], unfinishedWalks: 0 };
   }
 }

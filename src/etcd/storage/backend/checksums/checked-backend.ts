@@ -16,11 +16,11 @@ import {
 import type { FileBackend, WalkOptions } from '../replaceable-backend.ts';
 import { CheckedCursor } from './checked-cursor.ts';
 import { CheckedTxn } from './checked-txn.ts';
-import { type DamageListener, FailedCheck, noListener } from './damage.ts';
+import { type DamageListener, FailedCheck, type IndexPlaces, noListener } from './damage.ts';
 import { SealingTxn, sealParts } from './sealer.ts';
 
 /** A store as the layer of checksums sees it: lmdb's file, or the simulation's tables. */
-export type Store = CommittingBackend & FileBackend;
+export type Store = CommittingBackend & FileBackend & { indexPlaces(): IndexPlaces };
 
 /** Returns a store of an earlier release unchanged. It gains its checksums when it is copied. */
 export function withChecksums(store: Store, listener = noListener): Store {
@@ -41,7 +41,7 @@ class CheckedBackend implements Store {
   constructor(below: Store, listener: DamageListener) {
     this.#below = below;
     this.#listener = {
-      found: (finding) => listener.found(finding),
+      found: (finding, hole) => listener.found(finding, hole),
       hasOtherCopies: () => listener.hasOtherCopies(),
       suspect: () => {
         below.renewReader?.();
@@ -78,7 +78,12 @@ class CheckedBackend implements Store {
 
   /** Nothing can be appended to a history whose last key has grown, so a failure looks at that. */
   commit(parts: Iterable<Changes>, isWhole?: boolean): Promise<void> {
-    const sealed = sealParts(parts, this.#below.latest, this.#listener);
+    const sealed = sealParts(
+      parts,
+      this.#below.latest,
+      () => this.#below.indexPlaces(),
+      this.#listener,
+    );
     return this.#below.commit(sealed, isWhole).catch((error) => {
       try {
         const last = { reverse: true, limit: 1, keysOnly: true };
@@ -109,6 +114,7 @@ class CheckedBackend implements Store {
   load = (bucket: Bucket, keys: readonly Uint8Array[]) => this.#below.load(bucket, keys);
   loadRange = (bucket: Bucket, range: RangeToLoad): Promise<LoadedRange> =>
     this.#below.loadRange(bucket, range);
+  indexPlaces = () => this.#below.indexPlaces();
   room = () => this.#below.room();
   drain = (only?: 'history') => this.#below.drain(only);
   checkpoint = () => this.#below.checkpoint();

@@ -4,8 +4,11 @@ import { escapedName } from '../../../telemetry/calls/names.ts';
 import type { Bucket } from '../backend.ts';
 
 export interface DamageListener {
-  /** Two reads have failed the same check. A finding is one sentence, and holds no value. */
-  found(finding: string): void;
+  /**
+   * Two reads have failed the same check. A finding is one sentence, and holds no value. A commit
+   * also passes a hole, which must be fenced off before the next read, and for good.
+   */
+  found(finding: string, hole?: Hole): void;
   /** A read has failed in a way that proves nothing, and a walk should look for the cause. */
   suspect(): void;
   /** True if the cluster has other voters, which a client can ask instead. */
@@ -35,6 +38,17 @@ export type WalkFinding = {
   /** The table, if its count or sum is wrong. Only a second walk can confirm that. */
   readonly totalOf?: string | undefined;
 };
+
+export type PlacedDamage = { readonly finding: string; readonly hole: Hole };
+
+/** The places in the index where the next commit will put its keys. */
+export interface IndexPlaces {
+  /**
+   * A place is damaged if the keys of a page on the way are out of order, or if the key is not
+   * there and a record beside it is damaged. The hole is that page.
+   */
+  damageAt(key: Uint8Array): PlacedDamage | undefined;
+}
 
 /** A failed check, which becomes a finding if a second read fails it too. */
 export class FailedCheck extends Error {

@@ -1,10 +1,9 @@
 import { assert } from '../../../../base/assert.ts';
-import { emptyBytes } from '../../../../base/bytes.ts';
 import type { Bucket, ChangeRef, Changes, ReadTxn, WriteTxn } from '../backend.ts';
 import { ValueRef, viewOf } from '../value-ref.ts';
 import { ChunkPool, hashKey, PendingWrites } from '../write-behind/pending-writes.ts';
 import { CheckedTxn } from './checked-txn.ts';
-import type { DamageListener } from './damage.ts';
+import type { DamageListener, IndexPlaces } from './damage.ts';
 import {
   decodeSums,
   encodeSums,
@@ -34,8 +33,6 @@ class Sealer {
   readonly #findOld: FindOld;
   readonly #setSide: SetSide;
   readonly #added = noSums();
-  /** How many records the index gains. */
-  indexGrowth = 0;
 
   constructor(findOld: FindOld, setSide: SetSide) {
     this.#findOld = findOld;
@@ -58,8 +55,6 @@ class Sealer {
         !isAppend && this.#findOld(bucket, viewOf(key, keyStart, keyEnd), scratchPlace);
       replaced = isThere ? termOf(bucket, keyCrc, scratchPlace.bytes, scratchPlace.end) : 0;
     }
-    if (bucket === 'index')
-      this.indexGrowth += Number(value !== undefined) - Number(replaced !== 0);
     let sum = this.#added[bucket] - replaced;
     if (value !== undefined) {
       assert(hasRoom(bucket, value, valueStart, end), 'a record has room for its checksum');
@@ -76,20 +71,15 @@ class Sealer {
   }
 }
 
-/**
- * Yields each part with its checksums, once the part before it is committed to `stored`.
- *
- * A commit's own searches verify nothing. If a damaged key misleads one, the record that it should
- * replace or delete stays, and the index ends up with more records than expected.
- */
+/** Yields each part with its checksums, once the part before it is committed to `stored`. */
 export function* sealParts(
   parts: Iterable<Changes>,
   stored: ReadTxn,
+  indexPlaces: () => IndexPlaces,
   listener: DamageListener,
 ): Iterable<Changes> {
-  const indexRecords = (): number => stored.count('index', emptyBytes, undefined);
   for (const part of parts) {
-    const before = indexRecords();
+    const checkPlace = placeChecker(indexPlaces, listener);
     const sides = new PendingWrites(pool);
     const earlier = part.isEachKeyOnce === true ? undefined : new EarlierChanges();
     const sealer = new Sealer(
@@ -97,6 +87,7 @@ export function* sealParts(
       (key, value) => sides.set('checksums', key, value),
     );
     part.forEach((change) => {
+      if (change.bucket === 'index') checkPlace(change);
       sealer.add(change);
       earlier?.add(change);
     });
@@ -110,8 +101,25 @@ export function* sealParts(
       },
     };
     sides.release();
-    if (indexRecords() !== before + sealer.indexGrowth) listener.suspect();
   }
+}
+
+/**
+ * A commit's own searches verify nothing. A damaged key could make one put a sound record where no
+ * read finds it, or between a lost key and the damaged record that shows its loss. The entries have
+ * been applied, so the commit goes ahead, but the page becomes a hole first.
+ */
+function placeChecker(indexPlaces: () => IndexPlaces, listener: DamageListener) {
+  let places: IndexPlaces | undefined;
+  let reported: string | undefined;
+  return ({ key: bytes, keyStart, keyLength }: ChangeRef): void => {
+    const key = viewOf(bytes, keyStart, keyStart + keyLength);
+    const damage = (places ??= indexPlaces()).damageAt(key);
+    if (damage === undefined || damage.finding === reported) return;
+    if (places.damageAt(key)?.finding !== damage.finding) return listener.suspect();
+    reported = damage.finding;
+    listener.found(damage.finding, damage.hole);
+  };
 }
 
 /** The changes of a part so far, which the store does not have yet. */

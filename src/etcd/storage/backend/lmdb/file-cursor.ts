@@ -43,16 +43,25 @@ export function fileCursors(
   ahead: ScanAhead,
   mapping?: Mapping,
 ): OpenCursor {
+  const tables = fileTables(fd, metaPages, mapping, ahead);
+  return (bucket, { from } = {}) =>
+    new FileCursor(tables, tables.rootOf(bucket), from && { from, to: undefined });
+}
+
+export function fileTables(
+  fd: () => number,
+  metaPages: Buffer,
+  mapping: Mapping | undefined,
+  ahead?: ScanAhead,
+): FileTables {
   const mapped = mapping && mappedRead(mapping);
-  const tables = new FileTables(newestMeta(metaPages), (target, at, length, position) => {
+  return new FileTables(newestMeta(metaPages), (target, at, length, position) => {
     // This throws before the mapping of a closed store is read.
     const file = fd();
     if (mapped !== undefined) return mapped(target, at, length, position);
-    ahead.reading(position, length);
+    ahead?.reading(position, length);
     return readSync(file, target, at, length, position);
   });
-  return (bucket, { from } = {}) =>
-    new FileCursor(tables, tables.rootOf(bucket), from && { from, to: undefined });
 }
 
 /** The tables of one commit, and checked reads of their pages. */

@@ -34,10 +34,11 @@ import { StorePrefetch } from '../prefetch/store-prefetch.ts';
 import type { FileBackend, WalkOptions } from '../replaceable-backend.ts';
 import { bucketNumber } from '../write-behind/pending-writes.ts';
 import { type Checkpoint, pageCountOf, writeCheckpoint } from './checkpoint-file.ts';
-import { fileCursors } from './file-cursor.ts';
+import { fileCursors, fileTables } from './file-cursor.ts';
 import { FileGaps } from './file-gaps.ts';
 import { type Mapping, mappingOf } from './file-mapping.ts';
 import { FreeListSorter, loadedSlotsMax } from './free-list.ts';
+import { IndexLeaves } from './index-leaves.ts';
 import { CommitInstructions, type WriterThread } from './lmdb-commit.ts';
 import { maybeWriteFailure } from './lmdb-errors.ts';
 import {
@@ -273,6 +274,11 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     // The binding keeps an outgrown mapping until it closes, and an open file never shrinks.
     const whole = (this.#mapping ??= mappingOf(fd));
     return whole && bytes <= whole.bytes ? { ...whole, bytes } : undefined;
+  }
+
+  indexPlaces(): IndexLeaves {
+    const fd = this.#fd;
+    return new IndexLeaves(fileTables(() => fd, readMetaPages(fd), this.#mappingOf(fd)));
   }
 
   pin(): PinnedRead {
