@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
+import { limits as usualLimits } from '../../src/etcd/config/limits.ts';
 import { damagedMessage, isRefusal } from '../../src/proto/errors.ts';
 import { methods } from '../../src/proto/generated/descriptors.ts';
 import { MessageType } from '../../src/proto/generated/raftpb.ts';
@@ -210,6 +211,33 @@ test('a damaged leader that cannot hand over keeps its clients, and tries ever m
     assert.deepEqual(await states(scene, nodes), ['unready', 'serves', 'serves']);
     answered(await client.call(nodes[1], Lease.LeaseTimeToLive, { ID: 1n }));
   }));
+
+for (const sound of [1, 0]) {
+  const claim = sound ? 'hands over to the sound voter' : 'keeps trying without a sound voter';
+  test(`a damaged leader whose quorum needs a snapshot ${claim}`, () => {
+    const limits = { ...usualLimits, logCutEntries: 1 };
+    const flags = ['--snapshot-count=5', '--snapshot-catchup-entries=2'];
+    return inCluster({ founders: 5, flags, limits }, async ({ world, cluster, client, nodes }) => {
+      const [dead, damaged, second, ...behind] = nodes as readonly Node[] as [Node, Node, Node];
+      const put = (node: Node) => client.call(node, KV.Put, { key: utf8Bytes('a') });
+      for (const node of behind as Node[]) node.kill(20_000);
+      for (let i = 0; i < 30; i += 1) answered(await put(dead));
+      for (const node of sound ? [damaged] : [damaged, second]) {
+        ((node.volume.tables()?.history[3]?.[1] as Uint8Array)[2] as number) ^= 1;
+        node.damaged(false);
+      }
+      // The damaged member wins a term in which nothing commits, so not even reads work.
+      dead.kill(120_000);
+      second.kill(30_000);
+      await world.sleep(29_000);
+      assert.equal(cluster.leader(), damaged);
+      await world.sleep(30_000);
+      assert.equal((await put(second)) instanceof Error, !sound);
+      await world.sleep(90_000);
+      answered(await put(dead));
+    });
+  });
+}
 
 test('a Lock call that the drain of a damaged member ends leaves no key', () =>
   inCluster({ flags: drains }, async ({ world, client, nodes: [leader, damaged] }) => {

@@ -27,6 +27,8 @@ export class HandOver {
   /** The attempts because of damage since this member was elected, and the time until the next. */
   #damageAttempts = 0;
   #damageGapMs = 0;
+  /** It outlasts a term, or two damaged members could choose each other forever. */
+  #damageTurn = 0;
 
   constructor(parts: HandOverParts, health: MemberHealth) {
     this.#parts = parts;
@@ -47,14 +49,25 @@ export class HandOver {
       // A new leader waits for fresh answers, because the last one may have left in order to stop.
       this.#damageGapMs = electionTimeoutMs / 2;
     } else if (substitutes.length > 0) this.#leaveDamaged(substitutes);
+    else if (this.#holdsUpQuorum()) this.#leaveDamaged(this.#votersAhead());
     else this.#leaveStalled(behindMs);
   }
 
-  /** A substitute has no finding, so damaged members never pass leadership back and forth. */
-  #leaveDamaged(substitutes: readonly bigint[]): void {
+  /**
+   * True if nothing commits while a voter needs a snapshot, which a damaged leader cannot send. No
+   * voter serves then, so there is no substitute, although one of five may have a sound store.
+   */
+  #holdsUpQuorum(): boolean {
+    const { raft } = this.#parts;
+    if (!this.#health.isDamaged || this.#health.outage?.cause !== 'CommitStalled') return false;
+    return raft.confState().voters.some((id) => this.#matchOf(id) + 1 < raft.firstIndex);
+  }
+
+  /** A substitute has no finding, so a cluster that works never passes leadership back and forth. */
+  #leaveDamaged(candidates: readonly bigint[]): void {
     const { raft, electionTimeoutMs, log } = this.#parts;
-    if (this.#damageGapMs > 0) return;
-    const target = substitutes[this.#damageAttempts % substitutes.length] as bigint;
+    if (this.#damageGapMs > 0 || candidates.length === 0) return;
+    const target = candidates[this.#damageTurn++ % candidates.length] as bigint;
     this.#damageAttempts += 1;
     this.#damageGapMs = Math.min(2 ** this.#damageAttempts, DAMAGE_GAP_MAX) * electionTimeoutMs;
     log.warn('the store is damaged; transferring leadership', { to: formatId(target) });
@@ -62,12 +75,9 @@ export class HandOver {
   }
 
   #leaveStalled(behindMs: number): void {
-    const { raft, machine, memberId, electionTimeoutMs, log } = this.#parts;
+    const { raft, machine, electionTimeoutMs, log } = this.#parts;
     if (behindMs < this.#health.patienceMs(1) + 2 * this.#attempts * electionTimeoutMs) return;
-    const matchOf = (id: bigint): number => raft.progressOf(id)?.match ?? 0;
-    const ahead = raft
-      .confState()
-      .voters.filter((id) => id !== memberId && matchOf(id) >= raft.commitIndex);
+    const ahead = this.#votersAhead();
     const target = ahead[this.#attempts % ahead.length];
     if (target === undefined) return;
     this.#attempts += 1;
@@ -77,5 +87,16 @@ export class HandOver {
       to: formatId(target),
     });
     raft.transferLeader(target);
+  }
+
+  /** The other voters that have every committed entry. */
+  #votersAhead(): bigint[] {
+    const { raft, memberId } = this.#parts;
+    const { voters } = raft.confState();
+    return voters.filter((id) => id !== memberId && this.#matchOf(id) >= raft.commitIndex);
+  }
+
+  #matchOf(id: bigint): number {
+    return this.#parts.raft.progressOf(id)?.match ?? 0;
   }
 }

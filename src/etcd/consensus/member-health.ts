@@ -33,7 +33,9 @@ const STALL_FACTOR = 4;
  */
 export class MemberHealth implements Health {
   missedCommits = 0;
-  /** The voters that serve while this member has a finding of damage; `DamageOutage` sets them. */
+  /** Whether this member has a finding of damage. `DamageOutage` sets it, and `substitutes`. */
+  isDamaged = false;
+  /** The voters that serve while this member has a finding. */
   substitutes: readonly bigint[] = [];
   readonly #parts: HealthParts;
   #progress = 0;

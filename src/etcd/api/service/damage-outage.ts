@@ -7,7 +7,7 @@ import type { ServingStatus } from './serving-status.ts';
 
 export type DamageOutageOptions = {
   readonly damage: StoreDamage;
-  readonly health: Pick<MemberHealth, 'substitutes'>;
+  readonly health: Pick<MemberHealth, 'isDamaged' | 'substitutes'>;
   readonly serving: ServingStatus;
   readonly otherVoters: () => readonly bigint[];
   /** Whether that voter serves and has no finding. It answers in bounded time, and never rejects. */
@@ -81,6 +81,7 @@ export class DamageOutage {
 
   #decide(): void {
     const { health, serving, damage, log } = this.#options;
+    health.isDamaged = damage.finding !== undefined;
     health.substitutes = [...this.#serving];
     if (this.#serving.size > 0 && this.#resumeServing === undefined) {
       log.warn('not ready: the store is damaged, and another member serves', {
