@@ -23,7 +23,7 @@ type Row = readonly [may: string, packages?: string, types?: string];
  * The server's folders, from the top. Each imports only its own row and those below, without a
  * cycle. The rows of `server` narrow that.
  */
-export const serverLayers: readonly (readonly string[])[] = [
+const serverLayers: readonly (readonly string[])[] = [
   ['member', 'db'],
   ['api', 'bootstrap'],
   ['consensus'],
@@ -32,6 +32,20 @@ export const serverLayers: readonly (readonly string[])[] = [
   ['telemetry'],
   ['config'],
 ];
+
+/** The folders of `src/backup`, likewise. The files beside them are commands, and above all. */
+const backupLayers: readonly (readonly string[])[] = [
+  ['stream', 'keys'],
+  ['save', 'restore'],
+  ['verify'],
+  ['history'],
+  ['source', 'format'],
+  ['work'],
+  ['cloud'],
+  ['destination'],
+];
+
+export const layers = { 'src/etcd': serverLayers, 'src/backup': backupLayers };
 
 const under = (folder: string, names: string): string => names.replace(/\S+/g, `${folder}/$&`);
 const tables = under('state', 'mvcc lease auth alarm membership replica');
@@ -46,7 +60,7 @@ const crc = '@node-rs/crc32';
 const kubernetes = '@kubernetes/client-node';
 const google = '@google-cloud/storage google-auth-library';
 const inCloud = (names: string): string => names.replace(/\S+/g, 'backup/cloud/$&.ts');
-const ctlCommand = 'ctl/failure.ts ctl/terminal ctl/session etcd/config/go-values.ts';
+const support = 'command-support';
 
 const outer = rules('src', '', {
   base: ['', 'node:crypto pino'],
@@ -68,7 +82,7 @@ const outer = rules('src', '', {
     'base embedded etcd/config etcd/storage/file-system etcd/telemetry/logging',
     'node:*',
   ],
-  'command-line': ['base etcd/config/go-values.ts'],
+  'command-line': ['base'],
   proto: ['base'],
   // Raft may name a clock, a log or a source of randomness only as a type.
   'etcd/consensus/raft': ['base/assert.ts base/bytes.ts proto etcd/config/limits.ts', '', 'base'],
@@ -76,29 +90,29 @@ const outer = rules('src', '', {
 
 const clients = rules('src', 'base version.ts command-line client proto', {
   client: ['', '@grpc/grpc-js'],
-  ctl: [''],
-  'ctl/failure.ts': [''],
-  'ctl/terminal': ['ctl/failure.ts', 'node:*'],
-  'ctl/session': ['ctl/failure.ts ctl/terminal', 'node:*'],
-  'ctl/keys ctl/auth ctl/cluster ctl/concurrency': [`${ctlCommand} ctl/keys`, 'node:*'],
-  'ctl/top': [ctlCommand, 'node:*'],
-  'ctl/status': [`${ctlCommand} ctl/cluster`, 'node:*'],
-  backup: [`ctl ${offline} etcd/storage/file-system etcd/storage/snap`, 'node:*'],
+  [`${support}/failure.ts`]: [''],
+  [`${support}/terminal`]: [`${support}/failure.ts`, 'node:*'],
+  [`${support}/session`]: [under(support, 'failure.ts terminal'), 'node:*'],
+  [`${support}/cluster`]: [under(support, 'failure.ts session'), 'node:*'],
+  ctl: [support],
+  'ctl/keys ctl/auth ctl/cluster ctl/concurrency': [`${support} ctl/keys`, 'node:*'],
+  'ctl/top ctl/status': [support, 'node:*'],
+  backup: [`${support} ${offline} etcd/storage/file-system etcd/storage/snap`, 'node:*'],
   'backup/destination/encryption.ts backup/destination/age-keys.ts': [
-    'backup ctl',
+    `backup ${support}`,
     'node:* age-encryption',
   ],
   // Only these import a cloud's SDK, and `clouds.ts` loads them on demand.
-  [inCloud('s3-service s3-failure s3-client s3-upload')]: ['backup', 'node:* @aws-sdk/*', 'ctl'],
-  [inCloud('s3-transport')]: ['backup', 'node:* @smithy/node-http-handler', 'ctl'],
-  [inCloud('azure-service azure-failure azure-client')]: ['backup', 'node:* @azure/*', 'ctl'],
-  [inCloud('gcs-service gcs-client gcs-upload')]: ['backup', `node:* ${google} ${crc}`, 'ctl'],
+  [inCloud('s3-service s3-failure s3-client s3-upload')]: ['backup', 'node:* @aws-sdk/*', support],
+  [inCloud('s3-transport')]: ['backup', 'node:* @smithy/node-http-handler', support],
+  [inCloud('azure-service azure-failure azure-client')]: ['backup', 'node:* @azure/*', support],
+  [inCloud('gcs-service gcs-client gcs-upload')]: ['backup', `node:* ${google} ${crc}`, support],
   replica: [
-    `backup ctl ${offline} etcd/config/limits.ts etcd/storage/file-system etcd/state/auth/user-permissions.ts`,
+    `backup ${support} ${offline} etcd/config/limits.ts etcd/storage/file-system etcd/state/auth/user-permissions.ts`,
     'node:*',
   ],
   kubectl: [
-    'ctl backup operator/api operator/core operator/features operator/resources ' +
+    `ctl ${support} backup operator/api operator/core operator/features operator/resources ` +
       'operator/kubernetes-client',
     `node:* ${kubernetes} tar-stream ws yaml`,
   ],
@@ -173,12 +187,16 @@ const server = rules('src/etcd', serverBasics, {
   [backend]: [`${fileSystem} storage/wal/record-crc.ts`, `node:* ${crc}`],
   [`${backend}/lmdb/lmdb-backend.ts`]: [`${backend} ${fileSystem}`, 'node:* lmdb'],
   'storage/snap': [`${fileSystem} storage/wal`, `node:* ${crc}`, backend],
-  'storage/data-dir storage/volume': [`config ${fileSystem} storage/wal`, 'node:*', metrics],
+  'storage/data-dir storage/volume': [
+    `config ${fileSystem} storage/wal`,
+    'node:*',
+    `${metrics} ${backend}`,
+  ],
   [fileSystem]: ['', 'node:*'],
   scheduling: [''],
 
   'telemetry/audit': [`${calls} telemetry/logging`, 'node:*', 'config'],
-  'telemetry/timing': ['config/go-values.ts', '', metrics],
+  'telemetry/timing': ['', '', metrics],
   'telemetry/logging': ['config/log-settings.ts', 'node:*'],
   [metrics]: ['', 'prom-client node:perf_hooks'],
   [calls]: [''],
@@ -253,6 +271,7 @@ const programs = [
   'src/cli.ts',
   'src/embedded/embedded.ts',
   'src/client/',
+  'src/command-support/',
   'src/ctl/',
   'src/backup/',
   'src/replica/',

@@ -22,6 +22,16 @@ test('raft may not import consensus, node or a clock, except a type of base', ()
   ]);
 });
 
+test('a folder of the backups imports no higher layer, no command, and nothing of ctl', () => {
+  const complaint = (file: string, target: string) =>
+    checkSource(`src/backup/${file}`, `import type { A } from '${target}';`).join();
+  assert.match(complaint('history/a.ts', '../restore/restore.ts'), /is in a higher layer/);
+  assert.match(complaint('stream/a.ts', '../list.ts'), /is in a higher layer/);
+  assert.match(complaint('list.ts', '../ctl/catalog.ts'), /must not import/);
+  assert.match(complaint('new/a.ts', '../work/work.ts'), /no layer/);
+  assert.equal(complaint('restore/a.ts', '../history/select.ts'), '');
+});
+
 test('a folder of the server imports no higher layer, and none imports the offline commands', () => {
   const complaint = (file: string, target: string) =>
     checkSource(`src/etcd/${file}`, `import type { A } from '${target}';`).join();

@@ -11,9 +11,9 @@ import {
   type ImportRule,
   importRules,
   ioImporters,
+  layers,
   lineColumnsMax,
   rootModules,
-  serverLayers,
   vagueNames,
 } from './tidy-rules.ts';
 
@@ -41,8 +41,9 @@ export function tidyRepository(root: string): string[] {
   }
   return [
     ...complaints,
-    ...checkFolderCycles(sources, 'src/etcd'),
-    ...checkFolderCycles(sources, 'src/operator/features'),
+    ...[...Object.keys(layers), 'src/operator/features'].flatMap((parent) =>
+      checkFolderCycles(sources, parent),
+    ),
     ...checkReferences(files),
   ];
 }
@@ -78,9 +79,10 @@ function isTest(path: string): boolean {
   return path.endsWith('.test.ts') || path.endsWith('.bench.ts');
 }
 
-/** The row of `serverLayers` that has this file, from the top; -1 if none has. */
-function layerOf(path: string): number {
-  return serverLayers.findIndex((row) => row.includes(folderIn('src/etcd', path) ?? ''));
+/** The file's row in `layers`, from the top. It is -1 for a file outside of their folders. */
+function layerOf(parent: string, path: string): number {
+  const rows = layers[parent as keyof typeof layers];
+  return rows.findIndex((row) => row.includes(folderIn(parent, path) ?? ''));
 }
 
 /** One TypeScript file: `path` is relative to the repository's root. */
@@ -119,7 +121,8 @@ export function codeOnly(text: string): string {
 function checkImports(path: string, text: string): string[] {
   const rule = longestMatch(path);
   if (rule === undefined) return [`${path}: no import rule covers this file (tools/tidy-rules.ts)`];
-  if (folderIn('src/etcd', path) !== undefined && layerOf(path) === -1)
+  const parent = Object.keys(layers).find((one) => folderIn(one, path) !== undefined);
+  if (parent !== undefined && layerOf(parent, path) === -1)
     return [`${path}: no layer has this folder (tools/tidy-rules.ts)`];
   const complaints: string[] = [];
   for (const { line, specifier, typeOnly } of parseImports(text)) {
@@ -130,7 +133,8 @@ function checkImports(path: string, text: string): string[] {
     const allowed =
       importers === undefined ? mayImport(rule, target, typeOnly) : importers.includes(path);
     const isImpure = /\/features\/\w+\/io\//.test(target) && !ioImporters.test(path);
-    if (layerOf(target) !== -1 && layerOf(target) < layerOf(path))
+    const isLayered = parent !== undefined && target.startsWith(`${parent}/`);
+    if (isLayered && layerOf(parent, target) < layerOf(parent, path))
       complaints.push(`${path}:${line}: ${target} is in a higher layer; move what they share down`);
     else if (!allowed || isImpure)
       complaints.push(`${path}:${line}: ${rule.module} must not import ${target}`);

@@ -2,12 +2,12 @@
 
 import { ownUserAgent } from '../base/reports/client-summary.ts';
 import { readCommandLine } from '../command-line/command-line.ts';
-import { options } from '../ctl/about.ts';
-import type { Command } from '../ctl/session/command.ts';
-import { type Environment, globalFlags } from '../ctl/session/global-flags.ts';
-import { runCommand } from '../ctl/session/run-command.ts';
-import { processInput } from '../ctl/terminal/input.ts';
-import { processOutput } from '../ctl/terminal/output.ts';
+import type { Command } from '../command-support/session/command.ts';
+import { type Environment, globalFlags } from '../command-support/session/global-flags.ts';
+import { options } from '../command-support/session/options.ts';
+import { runCommand } from '../command-support/session/run-command.ts';
+import { processInput } from '../command-support/terminal/input.ts';
+import { processOutput } from '../command-support/terminal/output.ts';
 import { giveUp } from './give-up.ts';
 import { exportKeys } from './keys/export.ts';
 import { importKeys } from './keys/import.ts';
@@ -18,7 +18,7 @@ import { restore } from './restore/restore.ts';
 import { save } from './save/save.ts';
 import { stream } from './stream/stream.ts';
 import { successor } from './successor.ts';
-import { verify } from './verify.ts';
+import { verify } from './verify/verify.ts';
 
 const root: Command = {
   name: 'etcd-ts backup',

@@ -1,15 +1,15 @@
 import { plural } from '../base/text/plural.ts';
-import { badArguments } from '../ctl/failure.ts';
-import type { Call, Command } from '../ctl/session/command.ts';
+import { badArguments } from '../command-support/failure.ts';
+import type { Call, Command } from '../command-support/session/command.ts';
 import { cloudFlags } from './cloud/clouds.ts';
-import { destinationOf } from './destination/location.ts';
 import { readCatalog } from './history/catalog.ts';
 import { historyText } from './history/coverage.ts';
 import { familyOf } from './history/families.ts';
 import { givenUpIn, givenUpName } from './history/given-up.ts';
 import { currentOf } from './history/lines.ts';
-import { historyIdIn } from './wanted-flags.ts';
-import { doWork, type Work } from './work.ts';
+import { historyIdIn } from './restore/wanted-flags.ts';
+import { destinationOf } from './work/location.ts';
+import { doWork, type Work } from './work/work.ts';
 
 export const giveUp: Command = {
   name: 'give-up',

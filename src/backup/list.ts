@@ -1,19 +1,19 @@
 import { systemClock } from '../base/clock.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
 import { alignColumns, formatTable } from '../base/text/table.ts';
-import type { Call, Command } from '../ctl/session/command.ts';
-import { accessAt } from './access/access-points.ts';
+import type { Call, Command } from '../command-support/session/command.ts';
 import { cloudFlags } from './cloud/clouds.ts';
 import { type Backup, snapshotFile } from './destination/backups.ts';
-import { destinationOf } from './destination/location.ts';
 import type { BackupMetadata } from './destination/metadata.ts';
+import { accessAt } from './format/access-points.ts';
 import { readCatalog } from './history/catalog.ts';
 import { historyText, lossesOf, orphanText, rangesOf, rangeText } from './history/coverage.ts';
 import { movedFromOf } from './history/families.ts';
 import type { History } from './history/histories.ts';
 import { currentOf, siteOf } from './history/lines.ts';
 import { missingIn, reachOf, spanText } from './history/reach.ts';
-import { runUntilStopped } from './run-until-stopped.ts';
+import { destinationOf } from './work/location.ts';
+import { runUntilStopped } from './work/run-until-stopped.ts';
 
 export const list: Command = {
   name: 'list',

@@ -1,10 +1,10 @@
 import { plural } from '../base/text/plural.ts';
-import { badArguments, Failure } from '../ctl/failure.ts';
-import type { Call, Command } from '../ctl/session/command.ts';
+import { badArguments, Failure } from '../command-support/failure.ts';
+import type { Call, Command } from '../command-support/session/command.ts';
 import { formatId } from '../proto/ids.ts';
 import { cloudFlags } from './cloud/clouds.ts';
 import { snapshotFile } from './destination/backups.ts';
-import { destinationOf } from './destination/location.ts';
+import { seriesSuffix } from './destination/series.ts';
 import { readCatalog } from './history/catalog.ts';
 import type { History } from './history/histories.ts';
 import {
@@ -14,10 +14,10 @@ import {
   removalOfHistory,
   remove,
 } from './history/retention.ts';
-import { findMembers, sourceOf } from './source.ts';
-import { seriesSuffix } from './stream/series.ts';
-import { givenClusterId, givenHistory } from './wanted-flags.ts';
-import { doWork } from './work.ts';
+import { givenClusterId, givenHistory } from './restore/wanted-flags.ts';
+import { findMembers, sourceOf } from './source/source.ts';
+import { destinationOf } from './work/location.ts';
+import { doWork } from './work/work.ts';
 
 export const prune: Command = {
   name: 'prune',

@@ -1,14 +1,14 @@
 import { describeHistory } from '../base/reports/history-summary.ts';
-import { badArguments } from '../ctl/failure.ts';
-import type { Call, Command } from '../ctl/session/command.ts';
+import { badArguments } from '../command-support/failure.ts';
+import type { Call, Command } from '../command-support/session/command.ts';
 import { cloudFlags } from './cloud/clouds.ts';
-import { destinationOf } from './destination/location.ts';
 import { readCatalog } from './history/catalog.ts';
 import { summaryOf } from './history/coverage.ts';
 import { successorOf } from './history/successor.ts';
 import { resultFileFlag, writeResult } from './restore/member-start.ts';
-import { givenClusterId } from './wanted-flags.ts';
-import { doWork } from './work.ts';
+import { givenClusterId } from './restore/wanted-flags.ts';
+import { destinationOf } from './work/location.ts';
+import { doWork } from './work/work.ts';
 
 export const successor: Command = {
   name: 'successor',

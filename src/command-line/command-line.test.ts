@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Command } from '../ctl/session/command.ts';
+import type { Command } from '../command-support/session/command.ts';
 import { readCommandLine } from './command-line.ts';
 
 const root: Command = {

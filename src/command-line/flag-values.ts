@@ -6,7 +6,7 @@ import {
   parseGoDurationMs,
   parseGoInteger,
   uint64Range,
-} from '../etcd/config/go-values.ts';
+} from '../base/text/go-values.ts';
 
 type FlagType = 'bool' | 'text' | 'list' | 'integer' | 'unsigned' | 'duration';
 

@@ -1,10 +1,7 @@
 /** Commands that describe the program and need no server. */
 
-import type { Flag } from '../command-line/flag-values.ts';
-import { flagList } from '../command-line/help.ts';
+import type { CommandBody } from '../command-support/session/command.ts';
 import { servedEtcdVersion } from '../version.ts';
-import type { CommandBody } from './session/command.ts';
-import { globalFlags } from './session/global-flags.ts';
 
 export const version: CommandBody = {
   run({ session }) {
@@ -15,9 +12,3 @@ export const version: CommandBody = {
     ]);
   },
 };
-
-export function optionsOf(flags: readonly Flag[]): CommandBody {
-  return { run: ({ session }) => session.output.raw(`Global flags:\n\n${flagList(flags)}`) };
-}
-
-export const options = optionsOf(globalFlags);

@@ -1,5 +1,5 @@
 /** All commands by name. Implementations are loaded on demand to keep startup fast. */
-import type { Command, CommandBody } from './session/command.ts';
+import type { Command, CommandBody } from '../command-support/session/command.ts';
 
 export type CatalogEntry = Pick<Command, 'name' | 'about'> & {
   readonly group: string;
@@ -143,7 +143,7 @@ export const catalog: readonly CatalogEntry[] = [
     name: 'options',
     group: program,
     about: 'Prints the flags that every command takes',
-    load: async () => (await import('./about.ts')).options,
+    load: async () => (await import('../command-support/session/options.ts')).options,
   },
   {
     name: 'version',

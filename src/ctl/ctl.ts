@@ -5,15 +5,15 @@ import {
   type ParseError,
   readCommandLine,
 } from '../command-line/command-line.ts';
+import { exitCodes, Failure } from '../command-support/failure.ts';
+import type { Command } from '../command-support/session/command.ts';
+import { type Environment, globalFlags } from '../command-support/session/global-flags.ts';
+import { runCommand } from '../command-support/session/run-command.ts';
+import type { Surroundings } from '../command-support/session/session.ts';
+import { processInput } from '../command-support/terminal/input.ts';
+import { processOutput } from '../command-support/terminal/output.ts';
+import { rawArguments } from '../command-support/terminal/raw-arguments.ts';
 import { type CatalogEntry, catalog, missingCommands } from './catalog.ts';
-import { exitCodes, Failure } from './failure.ts';
-import type { Command } from './session/command.ts';
-import { type Environment, globalFlags } from './session/global-flags.ts';
-import { runCommand } from './session/run-command.ts';
-import type { Surroundings } from './session/session.ts';
-import { processInput } from './terminal/input.ts';
-import { processOutput } from './terminal/output.ts';
-import { rawArguments } from './terminal/raw-arguments.ts';
 
 /** Returns the exit code. */
 export async function runCtl(argv: readonly string[], environment: Environment): Promise<number> {

@@ -3,7 +3,7 @@ import type { Clock } from '../base/clock.ts';
 import { printable } from '../base/text/printable.ts';
 import type { CommandSyntax } from '../command-line/command-line.ts';
 import type { Flag, FlagValues } from '../command-line/flag-values.ts';
-import type { Surroundings } from '../ctl/session/session.ts';
+import type { Surroundings } from '../command-support/session/session.ts';
 import type { ApiVerbs } from '../operator/kubernetes-client/kubernetes-client.ts';
 
 export type Kubernetes = {

@@ -10,7 +10,7 @@ import { dirname } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { proxyFor } from '../base/net/proxy.ts';
 import type { FlagValues } from '../command-line/flag-values.ts';
-import type { Environment } from '../ctl/session/global-flags.ts';
+import type { Environment } from '../command-support/session/global-flags.ts';
 import {
   type ApiRoute,
   KubernetesClient,

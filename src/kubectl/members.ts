@@ -6,7 +6,7 @@ import { messageOf } from '../base/text/error-text.ts';
 import { keepAliveMsMin, type Method } from '../client/channel.ts';
 import { Connection } from '../client/connection.ts';
 import { parseEndpoint } from '../client/endpoint.ts';
-import type { FoundCluster } from '../ctl/session/session.ts';
+import type { FoundCluster } from '../command-support/session/session.ts';
 import { needsRootLogin, rootSecret, rootUser } from '../operator/api/cluster/users.ts';
 import type { MemberStatus } from '../operator/api/etcd-cluster.ts';
 import { hasOldPassword } from '../operator/features/takeover/inherited-spec.ts';

@@ -7,7 +7,7 @@ import { Person } from '../../test/sim/operator/person.ts';
 import { FakeApiServer } from '../../test/support/operator/fake-api-server.ts';
 import { clusterOf } from '../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../base/random.ts';
-import { processInput } from '../ctl/terminal/input.ts';
+import { processInput } from '../command-support/terminal/input.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { memberLabels } from '../operator/resources/labels.ts';
 import { runPluginIn } from './plugin.ts';

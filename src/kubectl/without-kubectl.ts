@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path';
 import { KubeConfig } from '@kubernetes/client-node';
 import { messageOf } from '../base/text/error-text.ts';
 import type { FlagValues } from '../command-line/flag-values.ts';
-import type { Environment } from '../ctl/session/global-flags.ts';
+import type { Environment } from '../command-support/session/global-flags.ts';
 
 export function readKubeconfig(flags: FlagValues, environment: Environment) {
   const config = loadConfig(flags.text('kubeconfig'), environment);

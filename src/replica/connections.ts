@@ -1,17 +1,17 @@
 /** etcdctl's flags name the source, and those that begin with `--replica-` the replica. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Source, sourceOf } from '../backup/source.ts';
+import { type Source, sourceOf } from '../backup/source/source.ts';
 import { ownUserAgent } from '../base/reports/client-summary.ts';
 import { decodeText } from '../base/text/decode-text.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { CallError } from '../client/call-error.ts';
 import type { ConnectionSettings } from '../client/connection.ts';
 import type { Flag } from '../command-line/flag-values.ts';
-import { badArguments, Failure } from '../ctl/failure.ts';
-import type { Call } from '../ctl/session/command.ts';
-import { globalFlags } from '../ctl/session/global-flags.ts';
-import { fileErrorText, readOtherTls } from '../ctl/session/tls.ts';
+import { badArguments, Failure } from '../command-support/failure.ts';
+import type { Call } from '../command-support/session/command.ts';
+import { globalFlags } from '../command-support/session/global-flags.ts';
+import { fileErrorText, readOtherTls } from '../command-support/session/tls.ts';
 import { limits } from '../etcd/config/limits.ts';
 import { failureAt, Replica, type Sides } from './sides.ts';
 

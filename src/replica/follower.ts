@@ -2,9 +2,10 @@
  * Replays the source's changes on the replica. It keeps nothing: its position is the replica's
  * revision, so it may be killed at any line, and two may run at once.
  */
+
+import type { Mark } from '../backup/destination/record.ts';
 import { contradicts } from '../backup/history/identify.ts';
-import type { Mark } from '../backup/history/record.ts';
-import { deadlineOf } from '../backup/source.ts';
+import { deadlineOf } from '../backup/source/source.ts';
 import { MemberChoice } from '../backup/stream/member-choice.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';

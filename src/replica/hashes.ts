@@ -1,5 +1,5 @@
 /** Compares the replica with its source by HashKV. Two hashes compare only after the same compaction. */
-import { deadlineOf, hashDeadlineOf, refusedOnly } from '../backup/source.ts';
+import { deadlineOf, hashDeadlineOf, refusedOnly } from '../backup/source/source.ts';
 import { hasEtcdError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { methods } from '../proto/generated/descriptors.ts';

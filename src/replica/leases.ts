@@ -1,5 +1,5 @@
 /** A watch shows neither TTLs nor leases without keys, so they are read from the source's list. */
-import { deadlineOf } from '../backup/source.ts';
+import { deadlineOf } from '../backup/source/source.ts';
 import type { Connection } from '../client/connection.ts';
 import { currentHeader } from '../client/current-revision.ts';
 import { methods } from '../proto/generated/descriptors.ts';

@@ -7,7 +7,7 @@ import { createServer } from 'node:http';
 import { listenForStatus } from '../backup/stream/status-server.ts';
 import type { FollowerReport } from '../base/reports/follower-report.ts';
 import { messageOf } from '../base/text/error-text.ts';
-import type { Call } from '../ctl/session/command.ts';
+import type { Call } from '../command-support/session/command.ts';
 import type { Promotion } from '../proto/generated/replicapb.ts';
 import { openReplica } from './connections.ts';
 import { Follower } from './follower.ts';

@@ -1,6 +1,6 @@
 /** `etcd-ts replica`: a live copy of any etcd, revision for revision, and its promotion. */
 import { clusterStateFlag, resultFileFlag } from '../backup/restore/member-start.ts';
-import { runUntilStopped } from '../backup/run-until-stopped.ts';
+import { runUntilStopped } from '../backup/work/run-until-stopped.ts';
 import { systemClock } from '../base/clock.ts';
 import { inShell } from '../base/text/in-shell.ts';
 import { plural } from '../base/text/plural.ts';
@@ -8,13 +8,13 @@ import { printableLines } from '../base/text/printable.ts';
 import { alignColumns } from '../base/text/table.ts';
 import { readCommandLine } from '../command-line/command-line.ts';
 import type { Flag } from '../command-line/flag-values.ts';
-import { optionsOf } from '../ctl/about.ts';
-import { badArguments, exitCodes, Failure } from '../ctl/failure.ts';
-import type { Call, Command } from '../ctl/session/command.ts';
-import { type Environment, globalFlags } from '../ctl/session/global-flags.ts';
-import { runCommand } from '../ctl/session/run-command.ts';
-import { processInput } from '../ctl/terminal/input.ts';
-import { processOutput } from '../ctl/terminal/output.ts';
+import { badArguments, exitCodes, Failure } from '../command-support/failure.ts';
+import type { Call, Command } from '../command-support/session/command.ts';
+import { type Environment, globalFlags } from '../command-support/session/global-flags.ts';
+import { optionsOf } from '../command-support/session/options.ts';
+import { runCommand } from '../command-support/session/run-command.ts';
+import { processInput } from '../command-support/terminal/input.ts';
+import { processOutput } from '../command-support/terminal/output.ts';
 import { rootPasswordFlag } from '../etcd/db/root-password.ts';
 import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-folder.ts';
 import { sourceName, stopText } from '../proto/replica-text.ts';

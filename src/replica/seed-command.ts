@@ -1,7 +1,7 @@
 /** `etcd-ts replica seed`, which the operator also runs before each start of a first member. */
 import { reasonToSkip, writeResult } from '../backup/restore/member-start.ts';
-import { badArguments } from '../ctl/failure.ts';
-import type { Call } from '../ctl/session/command.ts';
+import { badArguments } from '../command-support/failure.ts';
+import type { Call } from '../command-support/session/command.ts';
 import { restoredIdentity } from '../etcd/db/restore/restore.ts';
 import { rootPasswordFlag } from '../etcd/db/root-password.ts';
 import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-folder.ts';

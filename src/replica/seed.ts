@@ -4,17 +4,21 @@ import { existsSync, statfsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { isNoSpace } from '../backup/restore/no-space.ts';
 import { membersToAsk } from '../backup/save/choose-member.ts';
-import { openBare } from '../backup/save/member-snapshot.ts';
-import { DiskScratch } from '../backup/scratch.ts';
-import { deadlineOf, findMembers, probeMember, type Source } from '../backup/source.ts';
+import { openBare } from '../backup/source/member-snapshot.ts';
+import { deadlineOf, findMembers, probeMember, type Source } from '../backup/source/source.ts';
+import { DiskScratch } from '../backup/work/scratch.ts';
 import { type Log, silentLog } from '../base/log.ts';
 import type { Progress } from '../base/progress.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
 import { CallError, hasEtcdError } from '../client/call-error.ts';
 import { currentRevision } from '../client/current-revision.ts';
-import { badArguments } from '../ctl/failure.ts';
-import { type ClusterView, type MemberView, nameOf } from '../ctl/status/cluster-view.ts';
+import {
+  type ClusterView,
+  type MemberView,
+  nameOf,
+} from '../command-support/cluster/cluster-view.ts';
+import { badArguments } from '../command-support/failure.ts';
 import type { DbCall } from '../etcd/db/command.ts';
 import type { Result } from '../etcd/db/output.ts';
 import { NewDataDir } from '../etcd/db/restore/new-data-dir.ts';

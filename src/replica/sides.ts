@@ -1,11 +1,11 @@
 /** The two clusters that a replica's commands talk to. test/sim/replica replaces both. */
-import { deadlineOf, hashDeadlineOf, type Source } from '../backup/source.ts';
+import { deadlineOf, hashDeadlineOf, type Source } from '../backup/source/source.ts';
 import type { Clock } from '../base/clock.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { CallError, hasEtcdError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { currentRevision } from '../client/current-revision.ts';
-import { exitCodes, Failure } from '../ctl/failure.ts';
+import { exitCodes, Failure } from '../command-support/failure.ts';
 import { Code } from '../proto/errors.ts';
 import { methods } from '../proto/generated/descriptors.ts';
 import type { HashKVResponse } from '../proto/generated/etcdserverpb.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Source } from '../backup/source.ts';
+import type { Source } from '../backup/source/source.ts';
 import type { Connection } from '../client/connection.ts';
 import { requireOneMember } from './source-endpoint.ts';
 

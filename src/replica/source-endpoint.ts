@@ -2,7 +2,7 @@
  * A replica needs each connection to end at one member of etcd: a lease list or a hash means
  * something only beside that member's other answers. A balancer of connections gives that.
  */
-import { deadlineOf, type Source } from '../backup/source.ts';
+import { deadlineOf, type Source } from '../backup/source/source.ts';
 import type { Connection } from '../client/connection.ts';
 import { methods } from '../proto/generated/descriptors.ts';
 import { Refusal } from './sides.ts';

@@ -1,5 +1,5 @@
 /** Tells the writes of the source's clients from the expiries of its leases. */
-import { deadlineOf } from '../backup/source.ts';
+import { deadlineOf } from '../backup/source/source.ts';
 import { utf8Text } from '../base/bytes.ts';
 import { printable } from '../base/text/printable.ts';
 import { hasEtcdError, received } from '../client/call-error.ts';

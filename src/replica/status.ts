@@ -1,5 +1,5 @@
 /** `etcd-ts replica status`, and the line that a follower prints. */
-import { deadlineOf } from '../backup/source.ts';
+import { deadlineOf } from '../backup/source/source.ts';
 import { changedUsersText } from '../base/reports/different-users.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
 import { plural } from '../base/text/plural.ts';

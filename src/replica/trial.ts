@@ -4,8 +4,8 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, statSync } fr
 import { join } from 'node:path';
 import { systemClock } from '../base/clock.ts';
 import { CallError } from '../client/call-error.ts';
-import { badArguments, exitCodes, Failure } from '../ctl/failure.ts';
-import type { Call } from '../ctl/session/command.ts';
+import { badArguments, exitCodes, Failure } from '../command-support/failure.ts';
+import type { Call } from '../command-support/session/command.ts';
 import { openReplica, replicaFlags } from './connections.ts';
 import { type Seeding, seed } from './seed.ts';
 import type { Replica } from './sides.ts';

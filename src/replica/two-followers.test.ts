@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../test/support/manual-clock.ts';
-import type { Mark } from '../backup/history/record.ts';
+import type { Mark } from '../backup/destination/record.ts';
 import type { StepInit, StopInit } from '../proto/generated/replicapb.ts';
 import { Follower } from './follower.ts';
 import type { Sides } from './sides.ts';

@@ -1,5 +1,5 @@
 /** All that a watch does not bring: compactions, leases, changed users, and the proof of equality. */
-import { deadlineOf } from '../backup/source.ts';
+import { deadlineOf } from '../backup/source/source.ts';
 import { hasEtcdError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { methods } from '../proto/generated/descriptors.ts';

@@ -1,5 +1,5 @@
 /** Decides when a follower compares hashes, and records the result on the replica. */
-import { deadlineOf } from '../backup/source.ts';
+import { deadlineOf } from '../backup/source/source.ts';
 import type { Connection } from '../client/connection.ts';
 import { methods } from '../proto/generated/descriptors.ts';
 import { compareAll, compareKept, type Verdict } from './hashes.ts';

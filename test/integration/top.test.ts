@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import type { Space, TopAnswer, Traffic } from '../../src/base/page/top-picture.ts';
-import { processInput } from '../../src/ctl/terminal/input.ts';
+import { processInput } from '../../src/command-support/terminal/input.ts';
 import { runTopIn } from '../../src/ctl/top/top.ts';
 import { CertificateAuthority } from '../support/network/certificates.ts';
 import { etcdTs } from '../support/processes/launcher.ts';

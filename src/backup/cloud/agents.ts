@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, connect as connectTls, createSecureContext } from 'node:tls';
 import { type HostPort, type Proxy, proxyAdvice, proxyFor, tunnel } from '../../base/net/proxy.ts';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import { errorText } from './requests.ts';
 import { withDefaultCas } from './sdk-logins.ts';
 

@@ -1,7 +1,7 @@
 /** Sets up the SDK's client for one container: endpoint, credentials and connections. */
 import { DefaultAzureCredential, type TokenCredential } from '@azure/identity';
 import { ContainerClient, StorageSharedKeyCredential } from '@azure/storage-blob';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import { agentsFor } from './agents.ts';
 import type { AzureSettings } from './azure-settings.ts';
 import { logIn } from './requests.ts';

@@ -1,6 +1,6 @@
 import { createHash, getFips } from 'node:crypto';
 import type { BlockBlobClient, ContainerClient, RestError } from '@azure/storage-blob';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import type { StoredFile } from '../destination/store.ts';
 import { containerClient } from './azure-client.ts';
 import { explain, hasCode, isRetryable } from './azure-failure.ts';

@@ -1,7 +1,7 @@
 /** Parses the URL of a cloud destination, and explains common typos. */
 import type { FlagValues } from '../../command-line/flag-values.ts';
-import { badArguments } from '../../ctl/failure.ts';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import type { Store } from '../destination/store.ts';
 import { type Cloud, clouds, refuseOtherFlags, urlSyntaxOf } from './clouds.ts';
 import { ObjectStore } from './object-store.ts';

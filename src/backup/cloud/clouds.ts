@@ -1,7 +1,7 @@
 /** The clouds that can hold backups. Each one's SDK is loaded when a location names it. */
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
-import { badArguments } from '../../ctl/failure.ts';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import { azureFlags, readAzureSettings } from './azure-settings.ts';
 import { gcsFlags, readGcsSettings } from './gcs-settings.ts';
 import type { CloudLocation, ObjectService } from './object-service.ts';

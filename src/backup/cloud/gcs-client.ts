@@ -1,7 +1,7 @@
 /** Sets up the SDK's client for one bucket: endpoint, credentials and connections. */
 import { type Bucket, Storage } from '@google-cloud/storage';
 import { type AuthClient, GoogleAuth, JWT, PassThroughClient } from 'google-auth-library';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import { agentsFor } from './agents.ts';
 import { isRetryable } from './gcs-failure.ts';
 import type { GcsSettings } from './gcs-settings.ts';

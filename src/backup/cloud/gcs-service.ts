@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import type { File, GetFilesOptions } from '@google-cloud/storage';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import type { StoredFile } from '../destination/store.ts';
 import { GcsClient } from './gcs-client.ts';
 import { explain, statusOf } from './gcs-failure.ts';

@@ -1,6 +1,6 @@
 /** Sets up the SDK's client: endpoint, checksums and retries. */
 import { S3Client } from '@aws-sdk/client-s3';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import { attemptsMax } from './requests.ts';
 import { hasCode, isRetryable } from './s3-failure.ts';
 import type { S3Settings } from './s3-settings.ts';

@@ -12,7 +12,7 @@ import {
   sdkVariables,
 } from '../../../test/support/network/scripted-s3.ts';
 import { FlagValues } from '../../command-line/flag-values.ts';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import { FileExists } from '../destination/store.ts';
 import { ObjectStore } from './object-store.ts';
 import { S3Service } from './s3-service.ts';

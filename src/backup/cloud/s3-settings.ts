@@ -1,6 +1,6 @@
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
-import { badArguments } from '../../ctl/failure.ts';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import { type CaSettings, endpointUrl, firstNonBlank, textFlag } from './settings.ts';
 
 export type S3Settings = CaSettings & {

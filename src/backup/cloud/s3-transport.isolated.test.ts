@@ -9,7 +9,7 @@ import { type TestContext, test } from 'node:test';
 import { CertificateAuthority } from '../../../test/support/network/certificates.ts';
 import { ScriptedS3, sdkVariables } from '../../../test/support/network/scripted-s3.ts';
 import { FlagValues } from '../../command-line/flag-values.ts';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import { ObjectStore } from './object-store.ts';
 import { S3Service } from './s3-service.ts';
 import { readS3Settings, s3Flags } from './s3-settings.ts';

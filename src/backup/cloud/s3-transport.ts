@@ -4,7 +4,7 @@ import type { Duplex, Readable } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
 import { hostPortText, type Proxy } from '../../base/net/proxy.ts';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 import { addProxyAdvice, connectMs, dialTls, httpProxyFor, silenceMs } from './agents.ts';
 
 type Handle = NodeHttpHandler['handle'];

@@ -1,7 +1,7 @@
 /** Helpers for reading the settings of any cloud. */
 import { readFileSync } from 'node:fs';
 import type { FlagValues } from '../../command-line/flag-values.ts';
-import { badArguments } from '../../ctl/failure.ts';
+import { badArguments } from '../../command-support/failure.ts';
 
 export type CaSettings = {
   readonly caFile: string | undefined;

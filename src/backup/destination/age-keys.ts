@@ -5,8 +5,8 @@
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
-import { badArguments } from '../../ctl/failure.ts';
-import type { Environment } from '../../ctl/session/global-flags.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
 
 const recipientsVariable = 'ETCD_TS_AGE_RECIPIENTS';
 export const identityVariable = 'ETCD_TS_AGE_IDENTITY';

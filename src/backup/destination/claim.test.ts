@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../base/clock.ts';
-import { formatJson } from '../history/record.ts';
 import { Claim, machine, removeLeftovers } from './claim.ts';
 import { FolderStore } from './folder-store.ts';
+import { formatJson } from './record.ts';
 
 type World = { readonly folder: string; readonly store: FolderStore };
 

@@ -9,9 +9,9 @@ import { zstdCompressSync } from 'node:zlib';
 import * as age from 'age-encryption';
 import { readCommandLine } from '../../command-line/command-line.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
-import { Failure } from '../../ctl/failure.ts';
-import type { Environment } from '../../ctl/session/global-flags.ts';
-import type { Session } from '../../ctl/session/session.ts';
+import { Failure } from '../../command-support/failure.ts';
+import type { Environment } from '../../command-support/session/global-flags.ts';
+import type { Session } from '../../command-support/session/session.ts';
 import { DamagedBackup } from './backups.ts';
 import { type Encryption, encryptionOf, identityFlags, recipientFlags } from './encryption.ts';
 

@@ -1,8 +1,8 @@
 /** Compression with zstd and encryption to age recipients, as `zstd | age -r …` does it. */
 import { pipeline, type Transform } from 'node:stream';
 import zlib from 'node:zlib';
-import { exitCodes, Failure } from '../../ctl/failure.ts';
-import type { Call } from '../../ctl/session/command.ts';
+import { exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call } from '../../command-support/session/command.ts';
 import { type Identity, identitiesOf, identityVariable, recipientsOf } from './age-keys.ts';
 import { DamagedBackup } from './backups.ts';
 

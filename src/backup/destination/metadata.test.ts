@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { formatJson } from '../history/record.ts';
 import { type BackupMetadata, backupName, maybeParseMetadata } from './metadata.ts';
+import { formatJson } from './record.ts';
 
 const metadata: BackupMetadata = {
   format: 1,

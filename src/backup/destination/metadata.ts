@@ -1,6 +1,6 @@
 /** The metadata stored beside a snapshot: its origin and the figures that verify it. */
 import { maybeParseId } from '../../proto/ids.ts';
-import { fieldsIn, isOfHistory, type OfHistory } from '../history/record.ts';
+import { fieldsIn, isOfHistory, type OfHistory } from './record.ts';
 
 export type BackupMetadata = OfHistory & {
   /** 2 for an encrypted backup, which earlier releases must not take for a damaged one. */

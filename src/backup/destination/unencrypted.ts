@@ -1,11 +1,11 @@
 /** Keeps a forgotten key from putting readable data beside encrypted backups. */
 import { unencryptedVariable } from '../../base/reports/backup-site.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
-import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
-import { changesFilesIn } from '../stream/series.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
 import type { KeySources } from './age-keys.ts';
 import type { Encryption } from './encryption.ts';
 import { encryptedSuffix } from './metadata.ts';
+import { changesFilesIn } from './series.ts';
 import type { Store, StoredFile } from './store.ts';
 
 export const unencryptedFlag: Flag = {

@@ -1,11 +1,10 @@
 /** Lists a destination's histories. It reads only names and metadata, so it needs no key. */
 
-import { type AccessFile, accessFilesIn } from '../access/access-names.ts';
-import { lostAccessIn } from '../access/access-points.ts';
+import { type AccessFile, accessFilesIn } from '../destination/access-names.ts';
 import { type Backup, snapshotFile } from '../destination/backups.ts';
 import { claimSuffix, removalSuffix } from '../destination/claim.ts';
 import { maybeParseMetadata, metadataSuffix } from '../destination/metadata.ts';
-import type { Store, StoredFile } from '../destination/store.ts';
+import { maybeParseRecord, numberOf, recordSuffix } from '../destination/record.ts';
 import {
   type ChangesFile,
   changesFilesIn,
@@ -13,10 +12,11 @@ import {
   maybeParseSeriesMetadata,
   type Series,
   seriesSuffix,
-} from '../stream/series.ts';
+} from '../destination/series.ts';
+import type { Store, StoredFile } from '../destination/store.ts';
+import { lostAccessIn } from '../format/access-points.ts';
 import { givenUpIn } from './given-up.ts';
 import { groupIntoHistories, type History } from './histories.ts';
-import { maybeParseRecord, numberOf, recordSuffix } from './record.ts';
 
 export type Catalog = {
   /** Oldest first. */

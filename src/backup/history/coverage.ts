@@ -10,9 +10,9 @@ import {
   type HistoryRange,
   reportedRangesMax,
 } from '../../base/reports/stream-report.ts';
-import { lostAccessIn } from '../access/access-points.ts';
 import { isIntact } from '../destination/backups.ts';
-import { endOf, hasTimes, joined, type Series, type Span } from '../stream/series.ts';
+import { endOf, hasTimes, joined, type Series, type Span } from '../destination/series.ts';
+import { lostAccessIn } from '../format/access-points.ts';
 import { movedFromOf } from './families.ts';
 import type { History } from './histories.ts';
 import { currentOf, isConcurrent, lastStoredMs, siteOf } from './lines.ts';

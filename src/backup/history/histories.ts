@@ -1,7 +1,7 @@
 /** Groups backups and series into histories, and relates those to each other. No I/O. */
 import { type Backup, isIntact } from '../destination/backups.ts';
-import { endOf, hasBegun, type Series } from '../stream/series.ts';
-import { type HistoryRecord, historyId, numberOf } from './record.ts';
+import { type HistoryRecord, historyId, numberOf } from '../destination/record.ts';
+import { endOf, hasBegun, type Series } from '../destination/series.ts';
 
 export type History = HistoryRecord & {
   /** By revision. */

@@ -3,13 +3,19 @@
  * new one: that costs a question at the restore, while a wrong guess would give other data.
  */
 import { isIntact } from '../destination/backups.ts';
+import {
+  formatJson,
+  type HistoryRecord,
+  historyId,
+  type Mark,
+  recordName,
+} from '../destination/record.ts';
 import type { Store } from '../destination/store.ts';
-import type { MemberProbe } from '../source.ts';
-import type { Work } from '../work.ts';
+import type { MemberProbe } from '../source/source.ts';
+import type { Work } from '../work/work.ts';
 import type { Catalog } from './catalog.ts';
 import { familyOf } from './families.ts';
 import { emptyHistory, endsOf, type History } from './histories.ts';
-import { formatJson, type HistoryRecord, historyId, type Mark, recordName } from './record.ts';
 
 /** Each comparison makes the member read all its keys. */
 const parentTriesMax = 4;

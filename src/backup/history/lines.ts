@@ -5,7 +5,7 @@
  * the original lives on, so another cluster's history is replaced only if it seems to have ended.
  */
 import { maybeSite } from '../../base/reports/backup-site.ts';
-import { endOf } from '../stream/series.ts';
+import { endOf } from '../destination/series.ts';
 import { familyOf } from './families.ts';
 import type { History } from './histories.ts';
 

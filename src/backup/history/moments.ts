@@ -1,8 +1,8 @@
 /** Finds the revision that a history had at a time, by the clock of its stream. */
 import { isIntact } from '../destination/backups.ts';
-import { readChanges } from '../stream/changes-file.ts';
-import { type ChangesFile, endOf, hasTimes, type Series } from '../stream/series.ts';
-import type { Work } from '../work.ts';
+import { type ChangesFile, endOf, hasTimes, type Series } from '../destination/series.ts';
+import { readChanges } from '../format/changes-file.ts';
+import type { Work } from '../work/work.ts';
 import type { History } from './histories.ts';
 
 /**

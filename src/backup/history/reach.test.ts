@@ -4,8 +4,8 @@ import { testSeed } from '../../../test/support/seed.ts';
 import { backup, series } from '../../../test/support/storage/backup-place.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { Backup } from '../destination/backups.ts';
-import type { Series } from '../stream/series.ts';
-import { byRevision } from '../stream/series.ts';
+import type { Series } from '../destination/series.ts';
+import { byRevision } from '../destination/series.ts';
 import { coverageOf } from './coverage.ts';
 import { groupIntoHistories, type History } from './histories.ts';
 import {

@@ -7,7 +7,7 @@ import {
   hasBegun,
   joined,
   type Span,
-} from '../stream/series.ts';
+} from '../destination/series.ts';
 import type { History } from './histories.ts';
 
 /** A change file with what its series says about it. */

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { backup, hour, series } from '../../../test/support/storage/backup-place.ts';
 import type { Backup } from '../destination/backups.ts';
+import type { HistoryRecord } from '../destination/record.ts';
+import type { Series } from '../destination/series.ts';
 import type { Store } from '../destination/store.ts';
-import type { Series } from '../stream/series.ts';
-import type { Work } from '../work.ts';
+import type { Work } from '../work/work.ts';
 import { groupIntoHistories } from './histories.ts';
-import type { HistoryRecord } from './record.ts';
 import { type KeepRules, prunable, remove } from './retention.ts';
 
 type State = 'saved' | 'verified' | 'damaged' | 'gone';

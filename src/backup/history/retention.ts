@@ -2,14 +2,14 @@
 
 import { durationMs } from '../../base/text/duration.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
-import { badArguments } from '../../ctl/failure.ts';
-import { prunableAccess } from '../access/access-points.ts';
+import { badArguments } from '../../command-support/failure.ts';
 import { type Backup, DamagedBackup, isIntact, snapshotFile } from '../destination/backups.ts';
 import { finishRemovals, removalSuffix, removeBackup } from '../destination/claim.ts';
-import { storedChunks } from '../fetch.ts';
-import { endOf, seriesSuffix } from '../stream/series.ts';
-import type { Work } from '../work.ts';
+import { endOf, seriesSuffix } from '../destination/series.ts';
+import { prunableAccess } from '../format/access-points.ts';
+import type { Work } from '../work/work.ts';
 import type { Catalog } from './catalog.ts';
+import { storedChunks } from './fetch.ts';
 import { type History, isContained } from './histories.ts';
 import { adoptOlder } from './identify.ts';
 import { currentAmong } from './lines.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { backup } from '../../../test/support/storage/backup-place.ts';
-import type { Work } from '../work.ts';
+import type { HistoryRecord } from '../destination/record.ts';
+import type { Work } from '../work/work.ts';
 import { groupIntoHistories } from './histories.ts';
-import type { HistoryRecord } from './record.ts';
 import { select, type Wanted } from './select.ts';
 
 const work = {

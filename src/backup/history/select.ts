@@ -3,11 +3,11 @@
 import { describeHistory } from '../../base/reports/history-summary.ts';
 import type { RestoreChoice, RestoreRefusal } from '../../base/reports/restore-refusal.ts';
 import { inShell } from '../../base/text/in-shell.ts';
-import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
 import { type Backup, isIntact, snapshotFile } from '../destination/backups.ts';
 import { snapshotSuffix } from '../destination/metadata.ts';
-import { joined } from '../stream/series.ts';
-import type { Work } from '../work.ts';
+import { joined } from '../destination/series.ts';
+import type { Work } from '../work/work.ts';
 import type { Catalog } from './catalog.ts';
 import { historyText, orphanText, summaryOf } from './coverage.ts';
 import { familyOf } from './families.ts';

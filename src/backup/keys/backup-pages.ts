@@ -3,8 +3,8 @@ import { readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { latin1Text } from '../../base/bytes.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
-import { badArguments } from '../../ctl/failure.ts';
-import type { Call } from '../../ctl/session/command.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call } from '../../command-support/session/command.ts';
 import { withBbolt } from '../../etcd/bootstrap/conversion/with-bbolt.ts';
 import type { LaterHistory } from '../../etcd/db/restore/later-history.ts';
 import { findPrefixKeys } from '../../etcd/db/restore/prefix-keys.ts';
@@ -12,13 +12,13 @@ import { RestoredBuckets } from '../../etcd/db/restore/restore.ts';
 import { decodeLease } from '../../proto/generated/leasepb.ts';
 import { decodeKeyValue, type KeyValue } from '../../proto/generated/mvccpb.ts';
 import { snapshotFile } from '../destination/backups.ts';
-import { backupNameIn, locationOf } from '../destination/location.ts';
 import type { Store } from '../destination/store.ts';
 import { readCatalog } from '../history/catalog.ts';
 import type { Wanted } from '../history/select.ts';
 import { type Chosen, restoreWanted } from '../restore/restore.ts';
-import { wantedFlags, wantedOf } from '../wanted-flags.ts';
-import type { Work } from '../work.ts';
+import { wantedFlags, wantedOf } from '../restore/wanted-flags.ts';
+import { backupNameIn, locationOf } from '../work/location.ts';
+import type { Work } from '../work/work.ts';
 import { type KeyPage, pageBytes } from './key-pages.ts';
 
 const selectors: readonly Flag[] = [

@@ -1,11 +1,11 @@
 import { bytesOf } from '../../base/text/go-text.ts';
 import { plural } from '../../base/text/plural.ts';
-import { badArguments } from '../../ctl/failure.ts';
-import type { Call, Command } from '../../ctl/session/command.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call, Command } from '../../command-support/session/command.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { identityFlags, recipientFlags } from '../destination/encryption.ts';
 import { mayLackKey, unencryptedFlag } from '../destination/unencrypted.ts';
-import { doWork } from '../work.ts';
+import { doWork } from '../work/work.ts';
 import { backupPages, backupPointOf, fromFlags } from './backup-pages.ts';
 import { exportOutput, refuseEncryptedPlace, refusePlainAge } from './export-output.ts';
 import { exportLines, livePages } from './key-pages.ts';

@@ -1,11 +1,11 @@
 import type { Progress } from '../../base/progress.ts';
 import { bytesOf, quoted } from '../../base/text/go-text.ts';
 import { plural } from '../../base/text/plural.ts';
-import { badArguments } from '../../ctl/failure.ts';
-import type { Call, Command } from '../../ctl/session/command.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call, Command } from '../../command-support/session/command.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { encryptionOf, identityFlags } from '../destination/encryption.ts';
-import { runUntilStopped } from '../run-until-stopped.ts';
+import { runUntilStopped } from '../work/run-until-stopped.ts';
 import { ChosenKeys } from './chosen-keys.ts';
 import { type ImportInput, importInput } from './import-input.ts';
 import { ImportedKeys } from './imported-keys.ts';

@@ -1,7 +1,7 @@
 /** Reads and writes many single keys, in transactions that etcd's default limits allow. */
 import type { Connection } from '../../client/connection.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
-import { badArguments } from '../../ctl/failure.ts';
+import { badArguments } from '../../command-support/failure.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
   Compare_CompareResult as result,

@@ -10,7 +10,6 @@
  * closing line must be there: without the latter the file was cut short.
  */
 import { isUtf8 } from 'node:buffer';
-import type { ExportedLease } from './key-leases.ts';
 import {
   bytesField,
   bytesOfField,
@@ -19,7 +18,8 @@ import {
   fieldsOf,
   type KeyRecord,
   keyFields,
-} from './key-line.ts';
+} from '../format/key-line.ts';
+import type { ExportedLease } from './key-leases.ts';
 
 const format = 'etcd-ts keys 1';
 /** A line is held in memory. A value of 40 MiB fits even if each of its bytes is escaped. */

@@ -2,7 +2,7 @@
 import { hasEtcdError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import type { Wanted } from '../history/select.ts';
-import type { Work } from '../work.ts';
+import type { Work } from '../work/work.ts';
 import { backupPages } from './backup-pages.ts';
 import { type ImportInput, importInput, privateCopy } from './import-input.ts';
 import { exportLines, type KeyPage, livePages } from './key-pages.ts';

@@ -1,5 +1,5 @@
-import { badArguments } from '../../ctl/failure.ts';
-import type { Call } from '../../ctl/session/command.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call } from '../../command-support/session/command.ts';
 import { cloudUrlOf, refuseMistypedUrl, storeAt } from '../cloud/cloud-url.ts';
 import { refuseOtherFlags } from '../cloud/clouds.ts';
 import type { Store } from '../destination/store.ts';

@@ -8,7 +8,7 @@ import { inShell } from '../../base/text/in-shell.ts';
 import { plural } from '../../base/text/plural.ts';
 import { CallError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
-import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
 import { Code } from '../../proto/errors.ts';
 import { ChosenKeys } from './chosen-keys.ts';
 import type { ImportInput } from './import-input.ts';

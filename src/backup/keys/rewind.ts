@@ -1,13 +1,13 @@
 import { bytesOf } from '../../base/text/go-text.ts';
 import { inShell } from '../../base/text/in-shell.ts';
-import { badArguments } from '../../ctl/failure.ts';
-import type { Call, Command } from '../../ctl/session/command.ts';
-import { globalFlags, variableOf } from '../../ctl/session/global-flags.ts';
-import { confirm } from '../../ctl/terminal/confirm.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call, Command } from '../../command-support/session/command.ts';
+import { globalFlags, variableOf } from '../../command-support/session/global-flags.ts';
+import { confirm } from '../../command-support/terminal/confirm.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { identityFlags, recipientFlags } from '../destination/encryption.ts';
 import { mayLackKey, unencryptedFlag } from '../destination/unencrypted.ts';
-import { doWork } from '../work.ts';
+import { doWork } from '../work/work.ts';
 import { backupPointOf, fromFlags } from './backup-pages.ts';
 import { operationsMaxFlag, operationsMaxOf } from './key-batches.ts';
 import { stateAtRevision, stateInBackups, stateInFile } from './old-state.ts';

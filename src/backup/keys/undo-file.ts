@@ -11,7 +11,7 @@ import { constants, createReadStream, existsSync, lstatSync } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { plural } from '../../base/text/plural.ts';
-import { badArguments } from '../../ctl/failure.ts';
+import { badArguments } from '../../command-support/failure.ts';
 import { nodeDisk } from '../../etcd/storage/file-system/node-disk.ts';
 import { writeChunks } from '../../etcd/storage/snap/snapshot-file.ts';
 import { encryptionWith } from '../destination/encryption.ts';

@@ -5,8 +5,8 @@ import {
   revisionFloorAt,
   timedRevisionMax,
 } from '../../base/revision-bump.ts';
+import { endOf, hasBegun } from '../destination/series.ts';
 import type { History } from '../history/histories.ts';
-import { endOf, hasBegun } from '../stream/series.ts';
 
 export type BumpRequest = {
   /** 0 keeps the revision. */

@@ -3,14 +3,14 @@ import { utf8Bytes } from '../../base/bytes.ts';
 import { quoted } from '../../base/text/go-text.ts';
 import { plural } from '../../base/text/plural.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
-import { badArguments } from '../../ctl/failure.ts';
+import { badArguments } from '../../command-support/failure.ts';
 import { onlyRoot } from '../../etcd/db/restore/access-state.ts';
 import type { LaterHistory } from '../../etcd/db/restore/later-history.ts';
 import { findPrefixKeys } from '../../etcd/db/restore/prefix-keys.ts';
 import type { FromBackup } from '../../etcd/db/restore/restore.ts';
-import type { RestoredAccess } from '../access/fetch-access.ts';
 import type { Choice } from '../history/select.ts';
-import type { Work } from '../work.ts';
+import type { Work } from '../work/work.ts';
+import type { RestoredAccess } from './fetch-access.ts';
 
 export const keyPrefixFlag: Flag = {
   name: 'key-prefix',

@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { humanBytes } from '../../base/text/human-bytes.ts';
-import { exitCodes, Failure } from '../../ctl/failure.ts';
+import { exitCodes, Failure } from '../../command-support/failure.ts';
 import type { LaterHistory } from '../../etcd/db/restore/later-history.ts';
 
 /** What the store keeps beside a change's key and value: its revisions, and its place in the tree. */

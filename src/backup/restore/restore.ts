@@ -1,8 +1,8 @@
 import { type Log, silentLog } from '../../base/log.ts';
 import { revisionBump, timedBumpVariable } from '../../base/revision-bump.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
-import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
-import type { Call, Command } from '../../ctl/session/command.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, Command } from '../../command-support/session/command.ts';
 import type { DbCall } from '../../etcd/db/command.ts';
 import { formatResult } from '../../etcd/db/output.ts';
 import { HistoryMismatchError, type LaterHistory } from '../../etcd/db/restore/later-history.ts';
@@ -14,19 +14,18 @@ import {
 import { isRootPasswordGiven } from '../../etcd/db/root-password.ts';
 import { formatId } from '../../proto/ids.ts';
 import { servedEtcdVersion } from '../../version.ts';
-import { fetchAccess, type RestoredAccess } from '../access/fetch-access.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { type Backup, DamagedBackup, damageIn, snapshotFile } from '../destination/backups.ts';
 import { identityFlags } from '../destination/encryption.ts';
-import { locationOf } from '../destination/location.ts';
-import { assertCanOpen, fetchHistory, fetchSnapshot } from '../fetch.ts';
 import { type Catalog, readCatalog } from '../history/catalog.ts';
 import { familyOf, movedFromOf } from '../history/families.ts';
+import { assertCanOpen, fetchHistory, fetchSnapshot } from '../history/fetch.ts';
 import type { RestorePlan } from '../history/reach.ts';
 import { type Choice, EmptyDestination, select, type Wanted } from '../history/select.ts';
-import { wantedFlags, wantedOf } from '../wanted-flags.ts';
-import { doWork, type Work } from '../work.ts';
+import { locationOf } from '../work/location.ts';
+import { doWork, type Work } from '../work/work.ts';
 import { bumpFor } from './bump.ts';
+import { fetchAccess, type RestoredAccess } from './fetch-access.ts';
 import { givenKeyPrefix, keyPrefixFlag, planMove } from './key-prefix.ts';
 import {
   memberStartFlags,
@@ -37,6 +36,7 @@ import {
 } from './member-start.ts';
 import { explainNoSpace } from './no-space.ts';
 import { pinnedCommand, settledCatalog, tokenFor, tokenWith } from './several-members.ts';
+import { wantedFlags, wantedOf } from './wanted-flags.ts';
 
 export const restore: Command = {
   name: 'restore',

@@ -4,14 +4,14 @@
  */
 import { createHash } from 'node:crypto';
 import { inShell } from '../../base/text/in-shell.ts';
-import { exitCodes, Failure } from '../../ctl/failure.ts';
-import type { RestoredAccess } from '../access/fetch-access.ts';
+import { exitCodes, Failure } from '../../command-support/failure.ts';
 import { snapshotSuffix } from '../destination/metadata.ts';
 import { type Catalog, readCatalog } from '../history/catalog.ts';
 import { lastStoredMs } from '../history/lines.ts';
 import type { RestorePlan } from '../history/reach.ts';
 import { select, type Wanted } from '../history/select.ts';
-import type { Work } from '../work.ts';
+import type { Work } from '../work/work.ts';
+import type { RestoredAccess } from './fetch-access.ts';
 
 /** A stream's default lag, and time to write a file. */
 const quietMs = 15_000;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MemberView } from '../../ctl/status/cluster-view.ts';
+import type { MemberView } from '../../command-support/cluster/cluster-view.ts';
 import { damagedMessage } from '../../proto/errors.ts';
 import { decodeStatusResponse } from '../../proto/generated/etcdserverpb.ts';
 import { membersToAsk } from './choose-member.ts';

@@ -1,4 +1,8 @@
-import { type ClusterView, lagOf, type MemberView } from '../../ctl/status/cluster-view.ts';
+import {
+  type ClusterView,
+  lagOf,
+  type MemberView,
+} from '../../command-support/cluster/cluster-view.ts';
 import { damagedMessage } from '../../proto/errors.ts';
 
 /** A follower may lag by this many entries and still count as up to date. */

@@ -5,7 +5,7 @@ import {
   backupReportText,
 } from '../../base/reports/backup-report.ts';
 import type { HistorySummary } from '../../base/reports/history-summary.ts';
-import { exitCodes, Failure } from '../../ctl/failure.ts';
+import { exitCodes, Failure } from '../../command-support/failure.ts';
 import type { BackupMetadata } from '../destination/metadata.ts';
 
 /**

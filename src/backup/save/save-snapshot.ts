@@ -1,7 +1,7 @@
 /** Makes one backup: finds a member and its history, and stores its snapshot with metadata. */
 import { createHash } from 'node:crypto';
 import type { Connection } from '../../client/connection.ts';
-import { exitCodes, Failure } from '../../ctl/failure.ts';
+import { exitCodes, Failure } from '../../command-support/failure.ts';
 import { type Backup, snapshotFile } from '../destination/backups.ts';
 import { Claim, removeLeftovers } from '../destination/claim.ts';
 import {
@@ -10,14 +10,14 @@ import {
   metadataSuffix,
   timeText,
 } from '../destination/metadata.ts';
+import { formatJson } from '../destination/record.ts';
 import { readCatalog } from '../history/catalog.ts';
 import { type History, withItem } from '../history/histories.ts';
 import { begin, identify, judge } from '../history/identify.ts';
-import { formatJson } from '../history/record.ts';
-import { findMembers, type MemberProbe, probeMember, type Source } from '../source.ts';
-import type { Work } from '../work.ts';
+import { hashMember, type MemberSnapshot, openSnapshot } from '../source/member-snapshot.ts';
+import { findMembers, type MemberProbe, probeMember, type Source } from '../source/source.ts';
+import type { Work } from '../work/work.ts';
 import { membersToAsk } from './choose-member.ts';
-import { hashMember, type MemberSnapshot, openSnapshot } from './member-snapshot.ts';
 import type { ReportFile } from './report-file.ts';
 import { type Comparing, type Opinion, OutvotedError, secondOpinion } from './second-opinion.ts';
 

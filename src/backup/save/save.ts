@@ -1,12 +1,11 @@
 import { humanBytes } from '../../base/text/human-bytes.ts';
 import { plural } from '../../base/text/plural.ts';
-import { Failure } from '../../ctl/failure.ts';
-import type { Command } from '../../ctl/session/command.ts';
+import { Failure } from '../../command-support/failure.ts';
+import type { Command } from '../../command-support/session/command.ts';
 import { ExitCode } from '../../etcd/storage/data-dir/refusal.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { type Backup, isIntact, snapshotFile } from '../destination/backups.ts';
 import { recipientFlags } from '../destination/encryption.ts';
-import { destinationOf } from '../destination/location.ts';
 import {
   KeyMissing,
   mayLackKey,
@@ -17,9 +16,10 @@ import { readCatalog } from '../history/catalog.ts';
 import { summariesOf } from '../history/coverage.ts';
 import { familyOfCluster } from '../history/families.ts';
 import { type Keep, keepFlags, maybeKeep, planRemoval, remove } from '../history/retention.ts';
-import { type Source, sourceOf } from '../source.ts';
-import { verifyBackup } from '../verify.ts';
-import { doWork, type Work } from '../work.ts';
+import { type Source, sourceOf } from '../source/source.ts';
+import { verifyBackup } from '../verify/verify.ts';
+import { destinationOf } from '../work/location.ts';
+import { doWork, type Work } from '../work/work.ts';
 import { ReportFile } from './report-file.ts';
 import { type Saved, saveBackup } from './save-snapshot.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MemberView } from '../../ctl/status/cluster-view.ts';
-import type { Source } from '../source.ts';
+import type { MemberView } from '../../command-support/cluster/cluster-view.ts';
+import type { Source } from '../source/source.ts';
 import { OutvotedError, secondOpinion } from './second-opinion.ts';
 
 /** What a member answers, where it differs from m0's hash 7 of five keys at revision 50. */

@@ -11,11 +11,11 @@ import {
   tally,
 } from '../../base/store-hashes.ts';
 import type { Connection } from '../../client/connection.ts';
-import type { ClusterView, MemberView } from '../../ctl/status/cluster-view.ts';
+import type { ClusterView, MemberView } from '../../command-support/cluster/cluster-view.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import type { BackupMetadata } from '../destination/metadata.ts';
-import { deadlineOf, otherMemberMs, refusedOnly, type Source } from '../source.ts';
-import { countKeys, type Hashed } from './member-snapshot.ts';
+import { countKeys, type Hashed } from '../source/member-snapshot.ts';
+import { deadlineOf, otherMemberMs, refusedOnly, type Source } from '../source/source.ts';
 
 export type Opinion = Pick<BackupMetadata, 'comparison' | 'comparedWith'>;
 

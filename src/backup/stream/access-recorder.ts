@@ -3,21 +3,21 @@ import {
   compareVersions,
   isUntouched,
 } from '../../etcd/db/restore/access-state.ts';
-import { accessLines } from '../access/access-file.ts';
 import {
   type AccessFile,
   accessFileName,
   accessFilesIn,
   byVersion,
-} from '../access/access-names.ts';
-import { AccessReader, type AccessStatus, isAccessRefusal } from '../access/access-reader.ts';
+} from '../destination/access-names.ts';
+import type { Mark } from '../destination/record.ts';
+import type { AccessCheck } from '../destination/series.ts';
+import { accessLines } from '../format/access-file.ts';
+import { writeLines } from '../format/lines-file.ts';
 import { judge } from '../history/identify.ts';
-import type { Mark } from '../history/record.ts';
-import type { Source } from '../source.ts';
-import type { Work } from '../work.ts';
-import { writeLines } from './lines-file.ts';
+import { AccessReader, type AccessStatus, isAccessRefusal } from '../source/access-reader.ts';
+import type { Source } from '../source/source.ts';
+import type { Work } from '../work/work.ts';
 import type { MemberChoice } from './member-choice.ts';
-import type { AccessCheck } from './series.ts';
 import type { Started } from './series-start.ts';
 
 /** Keys are written without their users after this long, as when the cluster has just been lost. */

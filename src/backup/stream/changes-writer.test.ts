@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import type { Revision } from '../../client/change-feed.ts';
-import type { Work } from '../work.ts';
+import type { Work } from '../work/work.ts';
 import { ChangesWriter } from './changes-writer.ts';
 import { ClaimLost } from './stream-claim.ts';
 

@@ -1,6 +1,6 @@
 import type { Revision } from '../../client/change-feed.ts';
-import type { Work } from '../work.ts';
-import { writeChanges } from './changes-file.ts';
+import { writeChanges } from '../format/changes-file.ts';
+import type { Work } from '../work/work.ts';
 import { Merger } from './merger.ts';
 import { ClaimLost } from './stream-claim.ts';
 

@@ -1,10 +1,14 @@
 import { ClusterReplaced } from '../../client/change-feed.ts';
 import type { Connection } from '../../client/connection.ts';
-import { type ClusterView, type MemberView, nameOf } from '../../ctl/status/cluster-view.ts';
+import {
+  type ClusterView,
+  type MemberView,
+  nameOf,
+} from '../../command-support/cluster/cluster-view.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import { formatId } from '../../proto/ids.ts';
 import { membersToAsk } from '../save/choose-member.ts';
-import { findMembers, type MemberProbe, probeMember, type Source } from '../source.ts';
+import { findMembers, type MemberProbe, probeMember, type Source } from '../source/source.ts';
 
 /** The number of concurrent lease queries. */
 const leasesAtOnce = 16;

@@ -1,6 +1,6 @@
-import type { Work } from '../work.ts';
-import { type ChangesContents, writeChanges } from './changes-file.ts';
-import { type ChangesFile, changesFilesIn } from './series.ts';
+import { type ChangesFile, changesFilesIn } from '../destination/series.ts';
+import { type ChangesContents, writeChanges } from '../format/changes-file.ts';
+import type { Work } from '../work/work.ts';
 
 type Part = ChangesContents & { readonly toMs: number };
 

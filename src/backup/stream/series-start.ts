@@ -1,19 +1,19 @@
 /** Decides where a stream resumes: in the last series of the cluster's history, or in a new one. */
 
 import type { Position, SeriesEnded } from '../../client/change-feed.ts';
-import type { AccessFile } from '../access/access-names.ts';
+import type { AccessFile } from '../destination/access-names.ts';
 import { type Backup, DamagedBackup, isIntact } from '../destination/backups.ts';
 import { timeText } from '../destination/metadata.ts';
+import { formatJson, type Mark } from '../destination/record.ts';
+import { endOf, type Series, type SeriesMetadata, seriesSuffix } from '../destination/series.ts';
+import { readChanges } from '../format/changes-file.ts';
 import { readCatalog } from '../history/catalog.ts';
 import type { History } from '../history/histories.ts';
 import { begin, identify, marksOf } from '../history/identify.ts';
 import { filesOf, spansWith } from '../history/reach.ts';
-import { formatJson, type Mark } from '../history/record.ts';
-import type { MemberProbe } from '../source.ts';
-import type { Work } from '../work.ts';
-import { readChanges } from './changes-file.ts';
+import type { MemberProbe } from '../source/source.ts';
+import type { Work } from '../work/work.ts';
 import type { MemberChoice } from './member-choice.ts';
-import { endOf, type Series, type SeriesMetadata, seriesSuffix } from './series.ts';
 
 export type Started = {
   readonly name: string;

@@ -3,12 +3,12 @@ import { createServer, type Server } from 'node:http';
 import { systemClock } from '../../base/clock.ts';
 import type { Coverage, StreamReport } from '../../base/reports/stream-report.ts';
 import { messageOf } from '../../base/text/error-text.ts';
-import { badArguments } from '../../ctl/failure.ts';
+import { badArguments } from '../../command-support/failure.ts';
 import { readCatalog } from '../history/catalog.ts';
 import { coverageOf } from '../history/coverage.ts';
 import { familyOfCluster } from '../history/families.ts';
 import { withMetadataCache } from '../history/metadata-cache.ts';
-import type { Work } from '../work.ts';
+import type { Work } from '../work/work.ts';
 import type { ChangeStream } from './change-stream.ts';
 
 /** Listing a bucket costs money, so the interval doubles from the first to the longest. */

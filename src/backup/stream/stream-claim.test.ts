@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { FolderStore } from '../destination/folder-store.ts';
-import type { Work } from '../work.ts';
+import type { Work } from '../work/work.ts';
 import { ClaimLost, StreamClaim } from './stream-claim.ts';
 
 test('a stalled stream learns that it lost its claim, and leaves the new one alone', async (t) => {

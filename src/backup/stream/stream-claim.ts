@@ -5,9 +5,9 @@
  */
 import { randomUUID } from 'node:crypto';
 import { identityOf, isRunning, type ProcessIdentity } from '../../base/system/process-identity.ts';
+import { fieldsIn } from '../destination/record.ts';
 import type { Store } from '../destination/store.ts';
-import { fieldsIn } from '../history/record.ts';
-import type { Work } from '../work.ts';
+import type { Work } from '../work/work.ts';
 
 const suffix = '.streaming';
 const answerMs = 10_000;

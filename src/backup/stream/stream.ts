@@ -1,12 +1,12 @@
-import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
-import type { Call, Command } from '../../ctl/session/command.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, Command } from '../../command-support/session/command.ts';
 import { etcdMessage } from '../../proto/errors.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { recipientFlags } from '../destination/encryption.ts';
-import { destinationOf } from '../destination/location.ts';
 import { mayLackKey, refuseIfEncrypted, unencryptedFlag } from '../destination/unencrypted.ts';
-import { type Source, sourceOf } from '../source.ts';
-import { doWork, type Work } from '../work.ts';
+import { type Source, sourceOf } from '../source/source.ts';
+import { destinationOf } from '../work/location.ts';
+import { doWork, type Work } from '../work/work.ts';
 import { ChangeStream, type StreamSettings } from './change-stream.ts';
 import { MemberChoice } from './member-choice.ts';
 import { StatusServer } from './status-server.ts';

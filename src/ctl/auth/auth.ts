@@ -1,8 +1,8 @@
 import { hasEtcdError } from '../../client/call-error.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import { encodeAuthStatusResponse } from '../../proto/generated/etcdserverpb.ts';
-import { badArguments } from '../failure.ts';
-import type { Call, CommandBody } from '../session/command.ts';
 
 export const auth: CommandBody = {
   commands: [

@@ -1,6 +1,10 @@
 import { prefixEnd } from '../../base/bytes.ts';
 import { quoted } from '../../base/text/go-text.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import type { Session } from '../../command-support/session/session.ts';
+import { doneAnswer, headerFields, type Line } from '../../command-support/terminal/answer.ts';
 import { Permission_Type as access, type Permission } from '../../proto/generated/authpb.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
@@ -8,11 +12,7 @@ import {
   encodeAuthRoleGetResponse,
   encodeAuthRoleListResponse,
 } from '../../proto/generated/etcdserverpb.ts';
-import { badArguments } from '../failure.ts';
 import { type KeyRange, openEnd, plainRange, prefixRange } from '../keys/key-range.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import type { Session } from '../session/session.ts';
-import { doneAnswer, headerFields, type Line } from '../terminal/answer.ts';
 
 const rangeFlags = [
   { name: 'from-key', type: 'bool', about: 'All keys from this one on' },

@@ -1,13 +1,13 @@
 import type { FlagValues } from '../../command-line/flag-values.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import { doneAnswer } from '../../command-support/terminal/answer.ts';
+import type { Input } from '../../command-support/terminal/input.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
   encodeAuthUserGetResponse,
   encodeAuthUserListResponse,
 } from '../../proto/generated/etcdserverpb.ts';
-import { badArguments } from '../failure.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import { doneAnswer } from '../terminal/answer.ts';
-import type { Input } from '../terminal/input.ts';
 import { showRole } from './role.ts';
 
 const interactive = {

@@ -1,15 +1,15 @@
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import type { Session } from '../../command-support/session/session.ts';
+import { headerFields, unsigned } from '../../command-support/terminal/answer.ts';
+import { alarmName } from '../../proto/alarm-name.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
   type AlarmResponse,
-  AlarmType,
   AlarmRequest_AlarmAction as action,
   encodeAlarmResponse,
 } from '../../proto/generated/etcdserverpb.ts';
 import { formatId } from '../../proto/ids.ts';
-import { badArguments } from '../failure.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import type { Session } from '../session/session.ts';
-import { headerFields, unsigned } from '../terminal/answer.ts';
 
 export const alarm: CommandBody = {
   commands: [
@@ -64,8 +64,4 @@ function show(session: Session, answer: AlarmResponse): void {
     json: { type: 'etcdserverpb.AlarmResponse', message: answer },
     protobuf: () => encodeAlarmResponse(answer),
   });
-}
-
-export function alarmName(alarm: number): string {
-  return Object.entries(AlarmType).find(([, value]) => value === alarm)?.[0] ?? 'UNKNOWN';
 }

@@ -1,6 +1,6 @@
+import { exitCodes, Failure } from '../../command-support/failure.ts';
+import type { CommandBody } from '../../command-support/session/command.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
-import { exitCodes, Failure } from '../failure.ts';
-import type { CommandBody } from '../session/command.ts';
 import { clusterFlag, elapsedText, targetEndpoints } from './endpoint-commands.ts';
 
 export const defrag: CommandBody = {

@@ -1,10 +1,10 @@
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
   DowngradeRequest_DowngradeAction as action,
   encodeDowngradeResponse,
 } from '../../proto/generated/etcdserverpb.ts';
-import { badArguments } from '../failure.ts';
-import type { Call, CommandBody } from '../session/command.ts';
 
 export const downgrade: CommandBody = {
   commands: [

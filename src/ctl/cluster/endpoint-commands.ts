@@ -1,19 +1,19 @@
 import { bytesOf, quoted } from '../../base/text/go-text.ts';
+import { formatGoDuration } from '../../base/text/go-values.ts';
 import { humanBytes } from '../../base/text/human-bytes.ts';
 import { formatTable } from '../../base/text/table.ts';
 import { hasEtcdError } from '../../client/call-error.ts';
 import { memberEndpoints } from '../../client/endpoint.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
-import { formatGoDuration } from '../../etcd/config/go-values.ts';
+import { exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import type { Session } from '../../command-support/session/session.ts';
+import { headerFields, unsigned } from '../../command-support/terminal/answer.ts';
+import { goJson } from '../../command-support/terminal/go-json.ts';
+import { alarmName } from '../../proto/alarm-name.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import type { HashKVResponse, StatusResponse } from '../../proto/generated/etcdserverpb.ts';
 import { formatId } from '../../proto/ids.ts';
-import { exitCodes, Failure } from '../failure.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import type { Session } from '../session/session.ts';
-import { headerFields, unsigned } from '../terminal/answer.ts';
-import { goJson } from '../terminal/go-json.ts';
-import { alarmName } from './alarm.ts';
 
 export const clusterFlag: Flag = {
   name: 'cluster',

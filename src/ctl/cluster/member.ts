@@ -1,5 +1,9 @@
 import { parseInteger, quoted } from '../../base/text/go-text.ts';
 import { formatTable } from '../../base/text/table.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import { type Answer, headerFields, unsigned } from '../../command-support/terminal/answer.ts';
+import { goJson } from '../../command-support/terminal/go-json.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
   encodeMemberAddResponse,
@@ -13,11 +17,7 @@ import {
   type ResponseHeader,
 } from '../../proto/generated/etcdserverpb.ts';
 import { formatId } from '../../proto/ids.ts';
-import { badArguments, exitCodes, Failure } from '../failure.ts';
 import { isSerializable } from '../keys/get.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import { type Answer, headerFields, unsigned } from '../terminal/answer.ts';
-import { goJson } from '../terminal/go-json.ts';
 
 const peerUrls = { name: 'peer-urls', type: 'text' } as const;
 

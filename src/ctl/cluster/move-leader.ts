@@ -1,11 +1,11 @@
 import { parseInteger } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { CommandBody } from '../../command-support/session/command.ts';
+import type { Session } from '../../command-support/session/session.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import { encodeMoveLeaderResponse } from '../../proto/generated/etcdserverpb.ts';
 import { formatId } from '../../proto/ids.ts';
-import { badArguments } from '../failure.ts';
-import type { CommandBody } from '../session/command.ts';
-import type { Session } from '../session/session.ts';
 
 export const moveLeader: CommandBody = {
   usage: '<transferee-member-id>',

@@ -1,12 +1,12 @@
-import { createHash } from 'node:crypto';
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { CallError, received } from '../../client/call-error.ts';
+import { Checksum } from '../../command-support/cluster/snapshot-checksum.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import { isClusterSpecified } from '../../command-support/session/local-cluster.ts';
+import { fileErrorText } from '../../command-support/session/tls.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
-import { badArguments, exitCodes, Failure } from '../failure.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import { isClusterSpecified } from '../session/local-cluster.ts';
-import { fileErrorText } from '../session/tls.ts';
 
 export const snapshot: CommandBody = {
   commands: [
@@ -23,10 +23,6 @@ The file gets its final name only once it is complete and synced.`,
     },
   ],
 };
-
-/** The data comes in whole sectors, and its checksum after them. */
-const sectorBytes = 512;
-const checksumBytes = 32;
 
 async function runSave({ args, flags, session }: Call): Promise<void> {
   const [path, ...more] = args;
@@ -68,36 +64,6 @@ async function runSave({ args, flags, session }: Call): Promise<void> {
   } finally {
     closeSync(file);
     rmSync(part, { force: true });
-  }
-}
-
-/** Hashes a snapshot and compares the result with its trailing checksum. */
-export class Checksum {
-  readonly #hash = createHash('sha256');
-  #last = Buffer.alloc(0);
-  #bytes = 0;
-
-  add(bytes: Uint8Array): void {
-    this.#bytes += bytes.length;
-    const isShort = bytes.length < checksumBytes;
-    if (!isShort) this.#hash.update(this.#last);
-    const rest = isShort ? Buffer.concat([this.#last, bytes]) : bytes;
-    const before = Math.max(0, rest.length - checksumBytes);
-    this.#hash.update(rest.subarray(0, before));
-    this.#last = Buffer.from(rest.subarray(before));
-  }
-
-  check(): void {
-    if (this.#bytes % sectorBytes !== checksumBytes) {
-      throw new Error(`sha256 checksum not found [bytes: ${this.#bytes}]`);
-    }
-    if (this.#hash.copy().digest().equals(this.#last)) return;
-    throw new Error('sha256 checksum does not match: the snapshot was damaged on its way');
-  }
-
-  /** The hash of all bytes so far, with the checksum, in hexadecimal. */
-  sha256(): string {
-    return this.#hash.copy().update(this.#last).digest('hex');
   }
 }
 

@@ -1,18 +1,18 @@
 import { bytesOf } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
 import { Watcher } from '../../client/watcher.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import { stopAsked } from '../../command-support/session/program.ts';
+import type { Session } from '../../command-support/session/session.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
   RangeRequest_SortOrder as order,
   RangeRequest_SortTarget as sortTarget,
 } from '../../proto/generated/etcdserverpb.ts';
 import type { KeyValue } from '../../proto/generated/mvccpb.ts';
-import { badArguments, exitCodes, Failure } from '../failure.ts';
 import { rangeAnswer } from '../keys/get.ts';
 import { prefixRange } from '../keys/key-range.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import { stopAsked } from '../session/program.ts';
-import type { Session } from '../session/session.ts';
 import { Contender } from './queue.ts';
 
 export const elect: CommandBody = {

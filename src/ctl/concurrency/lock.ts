@@ -1,9 +1,9 @@
 import { bytesOf } from '../../base/text/go-text.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import { runProgram, stopAsked } from '../../command-support/session/program.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
-import { badArguments, exitCodes, Failure } from '../failure.ts';
 import { rangeAnswer } from '../keys/get.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import { runProgram, stopAsked } from '../session/program.ts';
 import { Contender } from './queue.ts';
 
 export const lock: CommandBody = {

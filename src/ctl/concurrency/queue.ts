@@ -7,6 +7,7 @@ import { bytesOf } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
 import { renewals } from '../../client/keep-alive.ts';
 import { Watcher } from '../../client/watcher.ts';
+import { exitCodes, Failure } from '../../command-support/failure.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
   RangeRequest_SortOrder as order,
@@ -15,7 +16,6 @@ import {
   Compare_CompareTarget as target,
 } from '../../proto/generated/etcdserverpb.ts';
 import { formatId } from '../../proto/ids.ts';
-import { exitCodes, Failure } from '../failure.ts';
 import { prefixRange } from '../keys/key-range.ts';
 
 export class Contender {

@@ -1,7 +1,7 @@
 import { parseInteger } from '../../base/text/go-text.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { CommandBody } from '../../command-support/session/command.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
-import { badArguments, exitCodes, Failure } from '../failure.ts';
-import type { CommandBody } from '../session/command.ts';
 
 export const compaction: CommandBody = {
   usage: '[options] <revision>',

@@ -1,15 +1,15 @@
 import { quoted } from '../../base/text/go-text.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import { headerFields, type Line } from '../../command-support/terminal/answer.ts';
+import type { Output } from '../../command-support/terminal/output.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
   type DeleteRangeRequestInit,
   type DeleteRangeResponse,
   encodeDeleteRangeResponse,
 } from '../../proto/generated/etcdserverpb.ts';
-import { badArguments } from '../failure.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import { headerFields, type Line } from '../terminal/answer.ts';
-import type { Output } from '../terminal/output.ts';
 import { rangeOf } from './get.ts';
 import { fieldLines, simpleLines } from './key-values.ts';
 

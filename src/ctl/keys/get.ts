@@ -3,6 +3,9 @@ import { received } from '../../client/call-error.ts';
 import type { Deadline } from '../../client/channel.ts';
 import type { Connection } from '../../client/connection.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import { type Answer, headerFields } from '../../command-support/terminal/answer.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
   encodeRangeResponse,
@@ -11,9 +14,6 @@ import {
   type RangeResponse,
   RangeRequest_SortTarget as target,
 } from '../../proto/generated/etcdserverpb.ts';
-import { badArguments, exitCodes, Failure } from '../failure.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import { type Answer, headerFields } from '../terminal/answer.ts';
 import { fromKeyRange, type KeyRange, plainRange, prefixRange } from './key-range.ts';
 import { fieldLines, simpleLines } from './key-values.ts';
 

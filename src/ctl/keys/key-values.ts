@@ -1,8 +1,8 @@
 /** How keys and their values are printed. */
 
 import { quoted } from '../../base/text/go-text.ts';
+import { type Line, leaseText } from '../../command-support/terminal/answer.ts';
 import type { KeyValue } from '../../proto/generated/mvccpb.ts';
-import { type Line, leaseText } from '../terminal/answer.ts';
 
 /** The key on one line and the value on the next. */
 export function* simpleLines(

@@ -1,6 +1,15 @@
 import { base64 } from '../../base/bytes.ts';
 import { parseInteger, quoted, textOf } from '../../base/text/go-text.ts';
 import { renewals, renewOnce } from '../../client/keep-alive.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import {
+  type Answer,
+  headerFields,
+  leaseHex,
+  leaseText,
+} from '../../command-support/terminal/answer.ts';
+import { goJson } from '../../command-support/terminal/go-json.ts';
 import { etcdMessage } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
@@ -10,10 +19,6 @@ import {
   type LeaseTimeToLiveResponse,
   type ResponseHeader,
 } from '../../proto/generated/etcdserverpb.ts';
-import { badArguments, exitCodes, Failure } from '../failure.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import { type Answer, headerFields, leaseHex, leaseText } from '../terminal/answer.ts';
-import { goJson } from '../terminal/go-json.ts';
 
 export const lease: CommandBody = {
   commands: [

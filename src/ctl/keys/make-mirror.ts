@@ -1,6 +1,9 @@
 import { bytesOf } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
 import { Watcher, type WatchUpdate } from '../../client/watcher.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import type { Output } from '../../command-support/terminal/output.ts';
 import { etcdMessage } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
@@ -9,9 +12,6 @@ import {
   RangeRequest_SortTarget as sortTarget,
 } from '../../proto/generated/etcdserverpb.ts';
 import type { Event } from '../../proto/generated/mvccpb.ts';
-import { badArguments, exitCodes, Failure } from '../failure.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import type { Output } from '../terminal/output.ts';
 import { prefixRange } from './key-range.ts';
 
 export const makeMirror: CommandBody = {

@@ -1,15 +1,15 @@
 import { bytesOf, parseInteger } from '../../base/text/go-text.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call, CommandBody } from '../../command-support/session/command.ts';
+import { type Answer, headerFields, type Line } from '../../command-support/terminal/answer.ts';
+import type { Input } from '../../command-support/terminal/input.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
   encodePutResponse,
   type PutRequestInit,
   type PutResponse,
 } from '../../proto/generated/etcdserverpb.ts';
-import { badArguments } from '../failure.ts';
-import type { Call, CommandBody } from '../session/command.ts';
-import { type Answer, headerFields, type Line } from '../terminal/answer.ts';
-import type { Input } from '../terminal/input.ts';
 import { fieldLines, simpleLines } from './key-values.ts';
 
 export const put: CommandBody = {

@@ -1,5 +1,11 @@
 import { bytesOf, parseInteger, quoted, unquote } from '../../base/text/go-text.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, Command, CommandBody } from '../../command-support/session/command.ts';
+import type { Session } from '../../command-support/session/session.ts';
+import { headerFields, type Line } from '../../command-support/terminal/answer.ts';
+import { goJson } from '../../command-support/terminal/go-json.ts';
+import { wordsOf } from '../../command-support/terminal/input.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
   type CompareInit,
@@ -10,12 +16,6 @@ import {
   type TxnResponse,
   Compare_CompareTarget as target,
 } from '../../proto/generated/etcdserverpb.ts';
-import { badArguments, exitCodes, Failure } from '../failure.ts';
-import type { Call, Command, CommandBody } from '../session/command.ts';
-import type { Session } from '../session/session.ts';
-import { headerFields, type Line } from '../terminal/answer.ts';
-import { goJson } from '../terminal/go-json.ts';
-import { wordsOf } from '../terminal/input.ts';
 import { del, deletedFields, deletedLines, deleteRequest } from './del.ts';
 import { get, getRequest, rangeFields } from './get.ts';
 import { simpleLines } from './key-values.ts';

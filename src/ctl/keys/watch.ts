@@ -3,6 +3,13 @@ import { quoted } from '../../base/text/go-text.ts';
 import { Watcher, type WatchUpdate } from '../../client/watcher.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, Command, CommandBody } from '../../command-support/session/command.ts';
+import { runProgram } from '../../command-support/session/program.ts';
+import type { Session } from '../../command-support/session/session.ts';
+import { type Answer, headerFields, type Line } from '../../command-support/terminal/answer.ts';
+import { goJson } from '../../command-support/terminal/go-json.ts';
+import { wordsOf } from '../../command-support/terminal/input.ts';
 import { etcdMessage } from '../../proto/errors.ts';
 import {
   encodeWatchResponse,
@@ -10,13 +17,6 @@ import {
   type WatchResponse,
 } from '../../proto/generated/etcdserverpb.ts';
 import type { Event } from '../../proto/generated/mvccpb.ts';
-import { badArguments, exitCodes, Failure } from '../failure.ts';
-import type { Call, Command, CommandBody } from '../session/command.ts';
-import { runProgram } from '../session/program.ts';
-import type { Session } from '../session/session.ts';
-import { type Answer, headerFields, type Line } from '../terminal/answer.ts';
-import { goJson } from '../terminal/go-json.ts';
-import { wordsOf } from '../terminal/input.ts';
 import { plainRange, prefixRange } from './key-range.ts';
 import { fieldLines, simpleLines } from './key-values.ts';
 

@@ -5,20 +5,6 @@ import { humanBytes } from '../../base/text/human-bytes.ts';
 import { printableLines } from '../../base/text/printable.ts';
 import { alignColumns, columnWidths } from '../../base/text/table.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
-import { mentions } from '../../proto/errors.ts';
-import { formatId, stringifyBigJson } from '../../proto/ids.ts';
-import { describeReplica } from '../../proto/replica-text.ts';
-import { badArguments, exitCodes, Failure } from '../failure.ts';
-import type { Call, Command } from '../session/command.ts';
-import { type Environment, globalFlags } from '../session/global-flags.ts';
-import {
-  isClusterSpecified,
-  maybeLocalCluster,
-  type RunningCluster,
-} from '../session/local-cluster.ts';
-import { runCommand } from '../session/run-command.ts';
-import { processInput } from '../terminal/input.ts';
-import { processOutput } from '../terminal/output.ts';
 import {
   type ClusterView,
   type Finding,
@@ -29,8 +15,22 @@ import {
   nameOf,
   notesOf,
   problemsOf,
-} from './cluster-view.ts';
-import { inspectCluster } from './inspect-cluster.ts';
+} from '../../command-support/cluster/cluster-view.ts';
+import { inspectCluster } from '../../command-support/cluster/inspect-cluster.ts';
+import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call, Command } from '../../command-support/session/command.ts';
+import { type Environment, globalFlags } from '../../command-support/session/global-flags.ts';
+import {
+  isClusterSpecified,
+  maybeLocalCluster,
+  type RunningCluster,
+} from '../../command-support/session/local-cluster.ts';
+import { runCommand } from '../../command-support/session/run-command.ts';
+import { processInput } from '../../command-support/terminal/input.ts';
+import { processOutput } from '../../command-support/terminal/output.ts';
+import { mentions } from '../../proto/errors.ts';
+import { formatId, stringifyBigJson } from '../../proto/ids.ts';
+import { describeReplica } from '../../proto/replica-text.ts';
 
 const command: Command = {
   name: 'etcd-ts status',

@@ -1,6 +1,6 @@
 import { orders } from '../../base/page/top-picture.ts';
-import { stopAsked } from '../session/program.ts';
-import type { Output } from '../terminal/output.ts';
+import { stopAsked } from '../../command-support/session/program.ts';
+import type { Output } from '../../command-support/terminal/output.ts';
 import type { Members } from './members.ts';
 import { screenLines, tableKeys, type View } from './screen.ts';
 

@@ -4,6 +4,8 @@ import { CallError, hasEtcdError } from '../../client/call-error.ts';
 import type { Method } from '../../client/channel.ts';
 import type { Connection } from '../../client/connection.ts';
 import { memberEndpoints } from '../../client/endpoint.ts';
+import { Failure } from '../../command-support/failure.ts';
+import type { Session } from '../../command-support/session/session.ts';
 import { Code } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import type {
@@ -12,8 +14,6 @@ import type {
   TrafficRequestInit,
   TrafficResponse,
 } from '../../proto/generated/etcdtspb.ts';
-import { Failure } from '../failure.ts';
-import type { Session } from '../session/session.ts';
 import { mergeQuotas } from './quotas.ts';
 
 /** The members' latest responses. */

@@ -1,5 +1,5 @@
 /** The numeric settings that etcd does not take literally when they are zero, negative or tiny. */
-import { formatGoDuration } from './go-values.ts';
+import { formatGoDuration } from '../../base/text/go-values.ts';
 import { limits } from './limits.ts';
 import { Settings } from './settings.ts';
 

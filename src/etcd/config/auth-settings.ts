@@ -1,4 +1,4 @@
-import { type Parsed, parsed, parseGoDurationMs, refused } from './go-values.ts';
+import { type Parsed, parsed, parseGoDurationMs, refused } from '../../base/text/go-values.ts';
 import { limits } from './limits.ts';
 import type { Settings } from './settings.ts';
 

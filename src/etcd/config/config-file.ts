@@ -1,3 +1,4 @@
+import { type Parsed, parsed, refused } from '../../base/text/go-values.ts';
 import { mergeGates, parseGates } from './feature-gates.ts';
 import { type FileKey, type FileKeys, fileKeyOfSetting, fileKeys, goStruct } from './file-keys.ts';
 import { kindOf, mismatch, typeProblem, valueFor } from './file-types.ts';
@@ -9,7 +10,6 @@ import {
   oldPrefix,
   unsupportedSetting,
 } from './flags.ts';
-import { type Parsed, parsed, refused } from './go-values.ts';
 import { parseGoYaml } from './go-yaml.ts';
 import { ignoredWarning } from './ignored-flags.ts';
 import { parseSetting, type Settings, type SettingValue, settingsByName } from './settings.ts';

@@ -1,3 +1,10 @@
+import {
+  formatGoDuration,
+  type Parsed,
+  parsed,
+  parseGoDurationMs,
+  refused,
+} from '../../base/text/go-values.ts';
 import { adjustNumbers } from './adjusted-numbers.ts';
 import { type AuditSettings, readAuditSettings } from './audit-settings.ts';
 import { type AuthSettings, authWarnings, readAuthSettings } from './auth-settings.ts';
@@ -10,7 +17,6 @@ import {
 } from './discovery-settings.ts';
 import { type FeatureGates, isGateSet, readGates } from './feature-gates.ts';
 import { defaultInitialCluster } from './flag-table.ts';
-import { formatGoDuration, type Parsed, parsed, parseGoDurationMs, refused } from './go-values.ts';
 import { limits } from './limits.ts';
 import { type LogSettings, logLevelProblem, readLogSettings } from './log-settings.ts';
 import type { Settings } from './settings.ts';

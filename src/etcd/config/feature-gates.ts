@@ -1,4 +1,4 @@
-import { type Parsed, parsed, parseGoBool, refused } from './go-values.ts';
+import { type Parsed, parsed, parseGoBool, refused } from '../../base/text/go-values.ts';
 
 /** etcd's feature gates, with their defaults and maturity stages. */
 const table = {

@@ -1,5 +1,10 @@
+import {
+  type IntegerRange,
+  int64Range,
+  uint32Range,
+  uint64Range,
+} from '../../base/text/go-values.ts';
 import type { Flag } from './flag.ts';
-import { type IntegerRange, int64Range, uint32Range, uint64Range } from './go-values.ts';
 import { NumberOrText } from './go-yaml.ts';
 
 /** Returns the error of Go's JSON decoder if the value has the wrong type. */

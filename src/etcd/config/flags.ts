@@ -1,6 +1,6 @@
+import { parseGoBool } from '../../base/text/go-values.ts';
 import { availabilityFlags } from './availability-flags.ts';
 import { type GateName, mergeGates } from './feature-gates.ts';
-import { parseGoBool } from './go-values.ts';
 import { ignoredWarning, legacyFlags } from './ignored-flags.ts';
 import { flagsByName, parseSetting, type Settings } from './settings.ts';
 import { usageHead } from './usage.ts';

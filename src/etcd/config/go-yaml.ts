@@ -1,7 +1,7 @@
 /** Parses YAML with the line breaks and numbers of etcd's Go parser, which extends YAML 1.1. */
 import { createRequire } from 'node:module';
 import type * as Yaml from 'yaml';
-import { int64Range, parseGoInteger } from './go-values.ts';
+import { int64Range, parseGoInteger } from '../../base/text/go-values.ts';
 
 /**
  * A scalar that Go reads as a number and YAML 1.2 as a string, such as `1_000` or `!!float 5`.

@@ -1,6 +1,6 @@
 import type { LogFormat, LogLevel } from '../../base/log.ts';
+import { type Parsed, parsed, refused } from '../../base/text/go-values.ts';
 import { kindOf } from './file-types.ts';
-import { type Parsed, parsed, refused } from './go-values.ts';
 import type { Settings } from './settings.ts';
 
 export const journalOutput = 'systemd/journal';

@@ -1,9 +1,4 @@
 import { assert } from '../../base/assert.ts';
-import { auditFlags } from './audit-settings.ts';
-import { availabilityFlags } from './availability-flags.ts';
-import { parseGates } from './feature-gates.ts';
-import type { Flag, FlagKind } from './flag.ts';
-import { flagTable } from './flag-table.ts';
 import {
   int64Range,
   type Parsed,
@@ -14,7 +9,12 @@ import {
   refused,
   uint32Range,
   uint64Range,
-} from './go-values.ts';
+} from '../../base/text/go-values.ts';
+import { auditFlags } from './audit-settings.ts';
+import { availabilityFlags } from './availability-flags.ts';
+import { parseGates } from './feature-gates.ts';
+import type { Flag, FlagKind } from './flag.ts';
+import { flagTable } from './flag-table.ts';
 import { type MemberUrl, parseUrls, uniqueUrls } from './urls.ts';
 
 export type SettingValue = string | boolean | number | readonly string[] | readonly MemberUrl[];

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseGoDurationMs } from './go-values.ts';
+import { parseGoDurationMs } from '../../base/text/go-values.ts';
 import {
   clientAddress,
   formatInitialCluster,

@@ -5,7 +5,7 @@ import {
   peerSocketFile,
   type SocketUrl,
 } from '../../base/socket-url.ts';
-import { type Parsed, parsed, refused } from './go-values.ts';
+import { type Parsed, parsed, refused } from '../../base/text/go-values.ts';
 
 export type ListenAddress =
   | {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { FormedCluster } from '../../../test/support/operator/formed-cluster.ts';
-import { processInput } from '../../ctl/terminal/input.ts';
+import { processInput } from '../../command-support/terminal/input.ts';
 import { KubernetesError } from '../../operator/kubernetes-client/kubernetes-client.ts';
 import { type Resource, resources } from '../../operator/kubernetes-client/resources.ts';
 import type { StoredObject } from '../cluster.ts';

@@ -8,13 +8,13 @@ import {
 } from '../../backup/keys/old-state.ts';
 import { rewind as backupRewind } from '../../backup/keys/rewind.ts';
 import { rewindPrefix } from '../../backup/keys/rewind-prefix.ts';
-import { runUntilStopped } from '../../backup/run-until-stopped.ts';
+import { runUntilStopped } from '../../backup/work/run-until-stopped.ts';
 import { bytesOf } from '../../base/text/go-text.ts';
 import { printable } from '../../base/text/printable.ts';
 import { hasEtcdError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import { currentRevision } from '../../client/current-revision.ts';
-import { confirm } from '../../ctl/terminal/confirm.ts';
+import { confirm } from '../../command-support/terminal/confirm.ts';
 import { isReplica } from '../../operator/api/cluster/replica.ts';
 import { type Cluster, findAwakeCluster, kubectlCommand } from '../cluster.ts';
 import { type Command, type CommandContext, printLine } from '../command.ts';

@@ -1,8 +1,9 @@
 /** Reads the source's users, and no more often than they change. */
-import { AccessReader, isUnimplemented, versionOf } from '../../backup/access/access-reader.ts';
+
 import { membersToAsk } from '../../backup/save/choose-member.ts';
-import { DiskScratch } from '../../backup/scratch.ts';
-import { deadlineOf, findMembers, type Source } from '../../backup/source.ts';
+import { AccessReader, isUnimplemented, versionOf } from '../../backup/source/access-reader.ts';
+import { deadlineOf, findMembers, type Source } from '../../backup/source/source.ts';
+import { DiskScratch } from '../../backup/work/scratch.ts';
 import { utf8Text } from '../../base/bytes.ts';
 import type { Connection } from '../../client/connection.ts';
 import { currentHeader } from '../../client/current-revision.ts';

@@ -3,7 +3,7 @@
  * replica before the source, and the member makes its changes only at the auth revision that was
  * read. So a follower that was paused cannot undo what another one has copied meanwhile.
  */
-import { AccessReader, versionOf } from '../../backup/access/access-reader.ts';
+import { AccessReader, versionOf } from '../../backup/source/access-reader.ts';
 import { messageOf } from '../../base/text/error-text.ts';
 import type { Connection } from '../../client/connection.ts';
 import { limits } from '../../etcd/config/limits.ts';

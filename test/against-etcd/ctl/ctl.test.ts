@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Flag } from '../../../src/command-line/flag-values.ts';
+import type { CommandBody } from '../../../src/command-support/session/command.ts';
+import { globalFlags } from '../../../src/command-support/session/global-flags.ts';
 import { catalog, missingCommands } from '../../../src/ctl/catalog.ts';
-import type { CommandBody } from '../../../src/ctl/session/command.ts';
-import { globalFlags } from '../../../src/ctl/session/global-flags.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { kindUnderTest } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';

@@ -1,8 +1,8 @@
 /** Runs `etcd-ts ctl` in this process, because starting Node.js takes longer than most commands. */
 
 import { textOf } from '../../../src/base/text/go-text.ts';
+import type { Input } from '../../../src/command-support/terminal/input.ts';
 import { runCtlIn } from '../../../src/ctl/ctl.ts';
-import type { Input } from '../../../src/ctl/terminal/input.ts';
 import type { CommandOptions, Outcome, RunningCommand } from './command.ts';
 
 export class CommandWithin implements RunningCommand {

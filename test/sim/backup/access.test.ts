@@ -1,14 +1,14 @@
 /** Staged stories of a stream's records of users, which need hours or exact moments. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { accessFilesIn } from '../../../src/backup/access/access-names.ts';
+import { accessFilesIn } from '../../../src/backup/destination/access-names.ts';
 import { readCatalog } from '../../../src/backup/history/catalog.ts';
 import { remove } from '../../../src/backup/history/retention.ts';
 import type { Wanted } from '../../../src/backup/history/select.ts';
 import { ReportFile } from '../../../src/backup/save/report-file.ts';
 import { runSave } from '../../../src/backup/save/save.ts';
 import { keepStreaming } from '../../../src/backup/stream/stream.ts';
-import { verifyDestination } from '../../../src/backup/verify.ts';
+import { verifyDestination } from '../../../src/backup/verify/verify.ts';
 import { utf8Bytes, utf8Text } from '../../../src/base/bytes.ts';
 import { noOrigin } from '../../../src/etcd/storage/data-dir/origin.ts';
 import { World } from '../event-queue.ts';

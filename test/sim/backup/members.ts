@@ -2,7 +2,7 @@
 
 import { CallError } from '../../../src/client/call-error.ts';
 import type { Connection } from '../../../src/client/connection.ts';
-import type { Session } from '../../../src/ctl/session/session.ts';
+import type { Session } from '../../../src/command-support/session/session.ts';
 import { hashKvOfBuckets } from '../../../src/etcd/db/inspect/bucket-stats.ts';
 import { parseEtcdRevisionKey } from '../../../src/etcd/state/mvcc/revision.ts';
 import type { Origin } from '../../../src/etcd/storage/data-dir/origin.ts';

@@ -1,9 +1,9 @@
 /** The place, the scratch files and the keys of a backup, in memory. */
 import { DamagedBackup } from '../../../src/backup/destination/backups.ts';
 import type { Encryption } from '../../../src/backup/destination/encryption.ts';
+import type { OfHistory } from '../../../src/backup/destination/record.ts';
 import { FileExists, type Store } from '../../../src/backup/destination/store.ts';
-import type { OfHistory } from '../../../src/backup/history/record.ts';
-import type { Scratch } from '../../../src/backup/scratch.ts';
+import type { Scratch } from '../../../src/backup/work/scratch.ts';
 import { BboltFile } from '../../../src/etcd/storage/snap/bbolt-reader.ts';
 import { byteSourceOf } from '../../support/storage/byte-source.ts';
 import type { World } from '../event-queue.ts';

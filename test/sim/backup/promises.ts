@@ -7,7 +7,7 @@ import { currentOf } from '../../../src/backup/history/lines.ts';
 import { reachOf } from '../../../src/backup/history/reach.ts';
 import type { Wanted } from '../../../src/backup/history/select.ts';
 import { bumpFor } from '../../../src/backup/restore/bump.ts';
-import { verifyDestination } from '../../../src/backup/verify.ts';
+import { verifyDestination } from '../../../src/backup/verify/verify.ts';
 import { revisionBump } from '../../../src/base/revision-bump.ts';
 import { type Line, liveAt, stateText } from './line.ts';
 import type { Restored, Site } from './site.ts';

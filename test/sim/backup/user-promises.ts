@@ -1,5 +1,5 @@
 /** What a restore promises about users and roles, held against the truth. */
-import { accessFilesIn } from '../../../src/backup/access/access-names.ts';
+import { accessFilesIn } from '../../../src/backup/destination/access-names.ts';
 import { utf8Text } from '../../../src/base/bytes.ts';
 import { compareVersions } from '../../../src/etcd/db/restore/access-state.ts';
 import type { Line } from './line.ts';

@@ -1,6 +1,6 @@
 /** Simulated members as a program's `Connection`, with its retries and its choice of endpoints. */
 
-import type { Source } from '../../../src/backup/source.ts';
+import type { Source } from '../../../src/backup/source/source.ts';
 import { CallError } from '../../../src/client/call-error.ts';
 import type { Connection } from '../../../src/client/connection.ts';
 import { Code, EtcdError, StatusError } from '../../../src/proto/errors.ts';

@@ -11,10 +11,10 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { after } from 'node:test';
 import { cloudFlags } from '../../../src/backup/cloud/clouds.ts';
-import { locationOf } from '../../../src/backup/destination/location.ts';
 import type { Store } from '../../../src/backup/destination/store.ts';
+import { locationOf } from '../../../src/backup/work/location.ts';
 import { FlagValues } from '../../../src/command-line/flag-values.ts';
-import type { Call } from '../../../src/ctl/session/command.ts';
+import type { Call } from '../../../src/command-support/session/command.ts';
 import { CertificateAuthority } from './certificates.ts';
 import { cloudVariables } from './cloud-variables.ts';
 

@@ -1,6 +1,6 @@
 /** Runs `kubectl etcd` against an API server in memory. */
 import { mock } from 'node:test';
-import { processInput } from '../../../src/ctl/terminal/input.ts';
+import { processInput } from '../../../src/command-support/terminal/input.ts';
 import type { StoredObject } from '../../../src/kubectl/cluster.ts';
 import type { Kubernetes } from '../../../src/kubectl/command.ts';
 import { runPluginIn } from '../../../src/kubectl/plugin.ts';

@@ -1,6 +1,6 @@
 /** Backups and series for tests that decide from names and metadata alone. */
 import type { Backup } from '../../../src/backup/destination/backups.ts';
-import type { Series } from '../../../src/backup/stream/series.ts';
+import type { Series } from '../../../src/backup/destination/series.ts';
 
 export const hour = (h: number): string => new Date(Date.UTC(2026, 11, 23, h)).toISOString();
 

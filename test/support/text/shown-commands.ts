@@ -1,9 +1,9 @@
 /** Checks the commands that a page shows against the programs' own help. */
 import { mock } from 'node:test';
 import { runBackup } from '../../../src/backup/backup.ts';
+import { processOutput } from '../../../src/command-support/terminal/output.ts';
 import { runCtl } from '../../../src/ctl/ctl.ts';
 import { runStatus } from '../../../src/ctl/status/status.ts';
-import { processOutput } from '../../../src/ctl/terminal/output.ts';
 import { runTop } from '../../../src/ctl/top/top.ts';
 import { flagUsage } from '../../../src/etcd/config/usage.ts';
 import { runDb } from '../../../src/etcd/db/db.ts';

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { emptyBytes } from '../../../base/bytes.ts';
 import { outageReasons } from '../../../base/reports/outage.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
+import { alarmName } from '../../../proto/alarm-name.ts';
 import {
   Code,
   damagedMessage,
@@ -16,7 +17,6 @@ import {
   AlarmRequest_AlarmAction as Action,
   type AlarmMember,
   type AlarmRequest,
-  AlarmType,
   encodeHashKVResponse,
   encodeHashResponse,
   encodeSnapshotResponse,
@@ -190,7 +190,7 @@ export class MaintenanceService {
     for (const { memberID, alarm } of this.#options.alarms()) {
       // Go's text format omits a zero field.
       const raisedBy = memberID === 0n ? '' : `memberID:${memberID} `;
-      errors.push(`${raisedBy}alarm:${alarmName(alarm)}`);
+      errors.push(`${raisedBy}alarm:${alarmName(alarm, String(alarm))}`);
     }
     return errors;
   }
@@ -246,9 +246,4 @@ async function* inBlobs(
     }
   }
   if (filled > 0) yield blob.subarray(0, filled);
-}
-
-function alarmName(alarm: number): string {
-  const found = Object.entries(AlarmType).find(([, value]) => value === alarm);
-  return found?.[0] ?? String(alarm);
 }

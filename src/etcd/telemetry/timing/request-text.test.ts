@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { formatGoDuration } from '../../config/go-values.ts';
+import { formatGoDuration } from '../../../base/text/go-values.ts';
 import { timeText } from './request-text.ts';
 
 test('durations are written as Go writes them', () => {

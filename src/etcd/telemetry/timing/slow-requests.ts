@@ -2,6 +2,7 @@ import { sizeOf } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { LogFields } from '../../../base/log.ts';
 import type { Random } from '../../../base/random.ts';
+import { formatGoDuration } from '../../../base/text/go-values.ts';
 import {
   decodeDeleteRangeRequest,
   decodeDeleteRangeResponse,
@@ -17,7 +18,6 @@ import {
   type TxnRequest,
 } from '../../../proto/generated/etcdserverpb.ts';
 import type { RequestKind } from '../../../proto/request-kind.ts';
-import { formatGoDuration } from '../../config/go-values.ts';
 import { limits } from '../../config/limits.ts';
 import { entryText, messageText, putText, timeText, truncate, txnText } from './request-text.ts';
 import type { SampledLog } from './sampled-log.ts';

@@ -1,6 +1,6 @@
 /** A person with kubectl, who applies the manifests again and types what the status says. */
 import type { V1PersistentVolume, V1PersistentVolumeClaim } from '@kubernetes/client-node';
-import { processInput } from '../../../../src/ctl/terminal/input.ts';
+import { processInput } from '../../../../src/command-support/terminal/input.ts';
 import { runPluginIn } from '../../../../src/kubectl/plugin.ts';
 import { resourceOf } from '../../../../src/operator/kubernetes-client/resources.ts';
 import { selects } from '../../../../src/operator/resources/labels.ts';

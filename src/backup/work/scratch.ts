@@ -1,21 +1,21 @@
 /** Local files below TMPDIR: what was fetched from a destination, and trial restores of it. */
 import { createReadStream, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { silentLog } from '../base/log.ts';
-import type { Progress } from '../base/progress.ts';
-import { withBbolt } from '../etcd/bootstrap/conversion/with-bbolt.ts';
-import { restoreCommand } from '../etcd/db/restore/restore.ts';
-import { withStoppedMember } from '../etcd/db/stopped-member.ts';
-import { DbRefusal } from '../etcd/storage/data-dir/refusal.ts';
-import { nodeDisk } from '../etcd/storage/file-system/node-disk.ts';
+import { silentLog } from '../../base/log.ts';
+import type { Progress } from '../../base/progress.ts';
+import { withBbolt } from '../../etcd/bootstrap/conversion/with-bbolt.ts';
+import { restoreCommand } from '../../etcd/db/restore/restore.ts';
+import { withStoppedMember } from '../../etcd/db/stopped-member.ts';
+import { DbRefusal } from '../../etcd/storage/data-dir/refusal.ts';
+import { nodeDisk } from '../../etcd/storage/file-system/node-disk.ts';
 import {
   makeScratchFolder,
   type ScratchFolder,
-} from '../etcd/storage/file-system/scratch-folder.ts';
-import type { BboltFile } from '../etcd/storage/snap/bbolt-reader.ts';
-import type { BboltSource } from '../etcd/storage/snap/bbolt-writer.ts';
-import { writeChunks } from '../etcd/storage/snap/snapshot-file.ts';
-import { DamagedBackup } from './destination/backups.ts';
+} from '../../etcd/storage/file-system/scratch-folder.ts';
+import type { BboltFile } from '../../etcd/storage/snap/bbolt-reader.ts';
+import type { BboltSource } from '../../etcd/storage/snap/bbolt-writer.ts';
+import { writeChunks } from '../../etcd/storage/snap/snapshot-file.ts';
+import { DamagedBackup } from '../destination/backups.ts';
 
 export interface Scratch {
   /** Stores the chunks in a new file, and returns its path. */

@@ -16,6 +16,8 @@ import type { ReceivedChange } from '../../client/change-feed.ts';
 import type { HistoryChange } from '../../proto/history-change.ts';
 import { formatId } from '../../proto/ids.ts';
 import { DamagedBackup } from '../destination/backups.ts';
+import { type ChangesFile, changesFileName } from '../destination/series.ts';
+import type { Work } from '../work/work.ts';
 import {
   bytesField,
   bytesOfField,
@@ -25,10 +27,8 @@ import {
   keyFields,
   leaseOf,
   recordOf,
-} from '../keys/key-line.ts';
-import type { Work } from '../work.ts';
+} from './key-line.ts';
 import { decodeLines, fetchLines, writeLines } from './lines-file.ts';
-import { type ChangesFile, changesFileName } from './series.ts';
 
 const format = 'etcd-ts changes 1';
 

@@ -1,11 +1,11 @@
-import { type Clock, systemClock } from '../base/clock.ts';
-import type { Progress } from '../base/progress.ts';
-import { maybeSite, siteVariable } from '../base/reports/backup-site.ts';
-import type { Call } from '../ctl/session/command.ts';
-import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-folder.ts';
-import { machine } from './destination/claim.ts';
-import { type Encryption, encryptionOf } from './destination/encryption.ts';
-import type { Store } from './destination/store.ts';
+import { type Clock, systemClock } from '../../base/clock.ts';
+import type { Progress } from '../../base/progress.ts';
+import { maybeSite, siteVariable } from '../../base/reports/backup-site.ts';
+import type { Call } from '../../command-support/session/command.ts';
+import { removeAbandonedScratch } from '../../etcd/storage/file-system/scratch-folder.ts';
+import { machine } from '../destination/claim.ts';
+import { type Encryption, encryptionOf } from '../destination/encryption.ts';
+import type { Store } from '../destination/store.ts';
 import { runUntilStopped } from './run-until-stopped.ts';
 import { DiskScratch, type Scratch } from './scratch.ts';
 

@@ -3,13 +3,13 @@ import { existsSync, lstatSync, readlinkSync, realpathSync, statSync } from 'nod
 import { homedir } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { badArguments } from '../../ctl/failure.ts';
-import type { Call } from '../../ctl/session/command.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import type { Call } from '../../command-support/session/command.ts';
 import { cloudUrlOf, locationKinds, refuseMistypedUrl, storeAt } from '../cloud/cloud-url.ts';
 import { refuseOtherFlags } from '../cloud/clouds.ts';
-import { FolderStore } from './folder-store.ts';
-import { encryptedSuffix, metadataSuffix, snapshotSuffix } from './metadata.ts';
-import type { Store } from './store.ts';
+import { FolderStore } from '../destination/folder-store.ts';
+import { encryptedSuffix, metadataSuffix, snapshotSuffix } from '../destination/metadata.ts';
+import type { Store } from '../destination/store.ts';
 
 export type Location = {
   readonly store: Store;

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Connection } from '../client/connection.ts';
-import type { Session } from '../ctl/session/session.ts';
-import { methods } from '../proto/generated/descriptors.ts';
-import { contradicts } from './history/identify.ts';
+import type { Connection } from '../../client/connection.ts';
+import type { Session } from '../../command-support/session/session.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import { contradicts } from '../history/identify.ts';
 import { findMembers, probeMember, type Source } from './source.ts';
 
 test('a login gets the whole dial timeout only after a quick look has found no member', async () => {

@@ -3,7 +3,7 @@ import { utf8Bytes } from '../../base/bytes.ts';
 import { CallError, hasEtcdError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import { currentRevision } from '../../client/current-revision.ts';
-import type { MemberView } from '../../ctl/status/cluster-view.ts';
+import type { MemberView } from '../../command-support/cluster/cluster-view.ts';
 import {
   type AccessState,
   type AccessVersion,
@@ -13,9 +13,9 @@ import {
 } from '../../etcd/db/restore/access-state.ts';
 import { Code } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
-import { type MemberSnapshot, openBare } from '../save/member-snapshot.ts';
-import { deadlineOf, type Source } from '../source.ts';
-import type { Work } from '../work.ts';
+import type { Work } from '../work/work.ts';
+import { type MemberSnapshot, openBare } from './member-snapshot.ts';
+import { deadlineOf, type Source } from './source.ts';
 
 const { AuthStatus, UserList, UserGet, RoleList, RoleGet } = methods.Auth;
 /** Each of these calls is an entry of the log, and concurrent ones share a sync. */

@@ -4,11 +4,11 @@ import type { Clock } from '../../base/clock.ts';
 import { storeHashOf } from '../../base/store-hashes.ts';
 import { hasEtcdError, received } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
-import { Checksum } from '../../ctl/cluster/snapshot.ts';
-import type { MemberView } from '../../ctl/status/cluster-view.ts';
+import type { MemberView } from '../../command-support/cluster/cluster-view.ts';
+import { Checksum } from '../../command-support/cluster/snapshot-checksum.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import type { BackupMetadata } from '../destination/metadata.ts';
-import { deadlineOf, hashDeadlineOf, refusedOnly, type Source } from '../source.ts';
+import { deadlineOf, hashDeadlineOf, refusedOnly, type Source } from './source.ts';
 
 /** What the member reports about its data at one revision. */
 type Figures = Pick<

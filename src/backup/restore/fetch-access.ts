@@ -1,7 +1,7 @@
 /** Finds the users and roles that go with the keys of a restore. */
 import { createHash } from 'node:crypto';
 import { utf8Text } from '../../base/bytes.ts';
-import { badArguments } from '../../ctl/failure.ts';
+import { badArguments } from '../../command-support/failure.ts';
 import {
   type AccessState,
   accessInSnapshot,
@@ -9,14 +9,14 @@ import {
   isUntouched,
   withLoginsOf,
 } from '../../etcd/db/restore/access-state.ts';
+import { byVersion } from '../destination/access-names.ts';
 import { type Backup, DamagedBackup } from '../destination/backups.ts';
+import type { Series } from '../destination/series.ts';
+import { type AccessRecord, accessLines, readAccessFile } from '../format/access-file.ts';
+import { accessAt, type ChosenAccess } from '../format/access-points.ts';
 import type { Catalog } from '../history/catalog.ts';
 import type { Wanted } from '../history/select.ts';
-import type { Series } from '../stream/series.ts';
-import type { Work } from '../work.ts';
-import { type AccessRecord, accessLines, readAccessFile } from './access-file.ts';
-import { byVersion } from './access-names.ts';
-import { accessAt, type ChosenAccess } from './access-points.ts';
+import type { Work } from '../work/work.ts';
 
 export type RestoredAccess = {
   /** Undefined if those of the snapshot stay. */

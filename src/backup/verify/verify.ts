@@ -1,33 +1,33 @@
-import { plural } from '../base/text/plural.ts';
-import { Failure } from '../ctl/failure.ts';
-import type { Command } from '../ctl/session/command.ts';
-import { hashAndCount } from '../etcd/db/inspect/bucket-stats.ts';
-import { withLaterHistory } from '../etcd/db/restore/later-history.ts';
-import { DbRefusal, ExitCode } from '../etcd/storage/data-dir/refusal.ts';
-import type { BboltSource } from '../etcd/storage/snap/bbolt-writer.ts';
-import { readAccessFile } from './access/access-file.ts';
-import { cloudFlags } from './cloud/clouds.ts';
+import { plural } from '../../base/text/plural.ts';
+import { Failure } from '../../command-support/failure.ts';
+import type { Command } from '../../command-support/session/command.ts';
+import { hashAndCount } from '../../etcd/db/inspect/bucket-stats.ts';
+import { withLaterHistory } from '../../etcd/db/restore/later-history.ts';
+import { DbRefusal, ExitCode } from '../../etcd/storage/data-dir/refusal.ts';
+import type { BboltSource } from '../../etcd/storage/snap/bbolt-writer.ts';
+import { cloudFlags } from '../cloud/clouds.ts';
 import {
   type Backup,
   DamagedBackup,
   damageIn,
   isIntact,
   snapshotFile,
-} from './destination/backups.ts';
-import { identityFlags } from './destination/encryption.ts';
-import { locationOf } from './destination/location.ts';
-import { type BackupMetadata, metadataSuffix, timeText } from './destination/metadata.ts';
-import { assertCanOpen, fetchHistory, fetchSnapshot, storedChunks } from './fetch.ts';
-import { readCatalog } from './history/catalog.ts';
-import { lossesOf, orphanText } from './history/coverage.ts';
-import type { History } from './history/histories.ts';
-import { chainOf, filesOf, type RestorePlan, spansWith, spanText } from './history/reach.ts';
-import { formatJson } from './history/record.ts';
-import { select } from './history/select.ts';
-import { isSystemError } from './scratch.ts';
-import { readChanges } from './stream/changes-file.ts';
-import { endOf, joined } from './stream/series.ts';
-import { doWork, type Work } from './work.ts';
+} from '../destination/backups.ts';
+import { identityFlags } from '../destination/encryption.ts';
+import { type BackupMetadata, metadataSuffix, timeText } from '../destination/metadata.ts';
+import { formatJson } from '../destination/record.ts';
+import { endOf, joined } from '../destination/series.ts';
+import { readAccessFile } from '../format/access-file.ts';
+import { readChanges } from '../format/changes-file.ts';
+import { readCatalog } from '../history/catalog.ts';
+import { lossesOf, orphanText } from '../history/coverage.ts';
+import { assertCanOpen, fetchHistory, fetchSnapshot, storedChunks } from '../history/fetch.ts';
+import type { History } from '../history/histories.ts';
+import { chainOf, filesOf, type RestorePlan, spansWith, spanText } from '../history/reach.ts';
+import { select } from '../history/select.ts';
+import { locationOf } from '../work/location.ts';
+import { isSystemError } from '../work/scratch.ts';
+import { doWork, type Work } from '../work/work.ts';
 
 export const verify: Command = {
   name: 'verify',

@@ -6,8 +6,8 @@ import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { FileExists, type Write } from '../destination/store.ts';
-import { fieldsOf } from '../keys/key-line.ts';
-import type { Work } from '../work.ts';
+import type { Work } from '../work/work.ts';
+import { fieldsOf } from './key-line.ts';
 
 /** The lines are mostly text, so higher levels gain little. */
 const gzipOptions = { level: 3 };

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hour, series } from '../../../test/support/storage/backup-place.ts';
-import { changesFilesIn, type Series } from '../stream/series.ts';
-import { type AccessFile, accessFileName, accessFilesIn } from './access-names.ts';
+import { type AccessFile, accessFileName, accessFilesIn } from '../destination/access-names.ts';
+import { changesFilesIn, type Series } from '../destination/series.ts';
 import { type AccessPoint, accessAt, lostAccessIn, prunableAccess } from './access-points.ts';
 
 /** Its auth revision is ten times its number, and it counts from that hour. */

@@ -1,9 +1,9 @@
-import { systemClock } from '../base/clock.ts';
-import type { Progress } from '../base/progress.ts';
-import { progressOn } from '../base/progress-output.ts';
-import { endSignals } from '../base/system/signals.ts';
-import { CallError } from '../client/call-error.ts';
-import { exitCodes, Failure } from '../ctl/failure.ts';
+import { systemClock } from '../../base/clock.ts';
+import type { Progress } from '../../base/progress.ts';
+import { progressOn } from '../../base/progress-output.ts';
+import { endSignals } from '../../base/system/signals.ts';
+import { CallError } from '../../client/call-error.ts';
+import { exitCodes, Failure } from '../../command-support/failure.ts';
 
 /** The time allowed for cleanup; Kubernetes kills after thirty seconds. */
 const tidyMs = 20_000;

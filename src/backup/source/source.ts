@@ -1,20 +1,20 @@
 /** The cluster that is backed up: its members, and what tells which history they have. */
 
-import { hashTimeoutMs } from '../base/store-hashes.ts';
-import { CallError } from '../client/call-error.ts';
-import type { Connection } from '../client/connection.ts';
-import { currentHeader } from '../client/current-revision.ts';
-import { exitCodes, Failure } from '../ctl/failure.ts';
-import type { Call } from '../ctl/session/command.ts';
-import type { Session } from '../ctl/session/session.ts';
-import type { ClusterView, MemberView } from '../ctl/status/cluster-view.ts';
-import { inspectCluster } from '../ctl/status/inspect-cluster.ts';
-import { methods } from '../proto/generated/descriptors.ts';
-import type { ResponseHeader } from '../proto/generated/etcdserverpb.ts';
-import type { OriginResponse } from '../proto/generated/etcdtspb.ts';
-import { formatId } from '../proto/ids.ts';
-import type { BackupMetadata } from './destination/metadata.ts';
-import type { Mark } from './history/record.ts';
+import { hashTimeoutMs } from '../../base/store-hashes.ts';
+import { CallError } from '../../client/call-error.ts';
+import type { Connection } from '../../client/connection.ts';
+import { currentHeader } from '../../client/current-revision.ts';
+import type { ClusterView, MemberView } from '../../command-support/cluster/cluster-view.ts';
+import { inspectCluster } from '../../command-support/cluster/inspect-cluster.ts';
+import { exitCodes, Failure } from '../../command-support/failure.ts';
+import type { Call } from '../../command-support/session/command.ts';
+import type { Session } from '../../command-support/session/session.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import type { ResponseHeader } from '../../proto/generated/etcdserverpb.ts';
+import type { OriginResponse } from '../../proto/generated/etcdtspb.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { BackupMetadata } from '../destination/metadata.ts';
+import type { Mark } from '../destination/record.ts';
 
 export type Source = {
   readonly session: Pick<Session, 'settings' | 'connect'>;

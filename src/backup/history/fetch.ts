@@ -1,12 +1,12 @@
 /** Brings the files of a restore plan to this machine, checked and decrypted. */
 import { createHash } from 'node:crypto';
-import type { LaterHistory } from '../etcd/db/restore/later-history.ts';
-import type { HistoryChange } from '../proto/history-change.ts';
-import { type Backup, DamagedBackup, snapshotFile } from './destination/backups.ts';
-import type { PlanFile, RestorePlan } from './history/reach.ts';
-import { decodeChanges } from './stream/changes-file.ts';
-import { fetchLines } from './stream/lines-file.ts';
-import type { Work } from './work.ts';
+import type { LaterHistory } from '../../etcd/db/restore/later-history.ts';
+import type { HistoryChange } from '../../proto/history-change.ts';
+import { type Backup, DamagedBackup, snapshotFile } from '../destination/backups.ts';
+import { decodeChanges } from '../format/changes-file.ts';
+import { fetchLines } from '../format/lines-file.ts';
+import type { Work } from '../work/work.ts';
+import type { PlanFile, RestorePlan } from './reach.ts';
 
 /** Throws unless the given keys open every file of the restore plan. */
 export function assertCanOpen(

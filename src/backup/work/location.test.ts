@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
 import { FlagValues } from '../../command-line/flag-values.ts';
-import { exitCodes } from '../../ctl/failure.ts';
-import type { Call } from '../../ctl/session/command.ts';
+import { exitCodes } from '../../command-support/failure.ts';
+import type { Call } from '../../command-support/session/command.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { readS3Settings, s3Flags } from '../cloud/s3-settings.ts';
 import { destinationOf, locationOf } from './location.ts';

@@ -1,7 +1,7 @@
 /** Decides from names and metadata which record of users and roles belongs to a restore point. */
 import { compareVersions } from '../../etcd/db/restore/access-state.ts';
-import type { Series } from '../stream/series.ts';
-import { type AccessFile, accessFilesIn, byVersion } from './access-names.ts';
+import { type AccessFile, accessFilesIn, byVersion } from '../destination/access-names.ts';
+import type { Series } from '../destination/series.ts';
 
 /** A restore point. Without a time it is the last moment at which the cluster had the revision. */
 export type AccessPoint = { readonly revision: number; readonly atMs?: number };

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { test } from 'node:test';
-import { Checksum } from './snapshot.ts';
+import { Checksum } from './snapshot-checksum.ts';
 
 const database = Buffer.alloc(1_024, 'database');
 const file = Buffer.concat([database, hash('sha256', database, 'buffer')]);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FlagValues } from '../command-line/flag-values.ts';
-import { keepFlags, maybeKeep } from './history/retention.ts';
+import { FlagValues } from '../../command-line/flag-values.ts';
+import { keepFlags, maybeKeep } from '../history/retention.ts';
 import { wantedFlags, wantedOf } from './wanted-flags.ts';
 
 function given(values: Readonly<Record<string, string>>): FlagValues {

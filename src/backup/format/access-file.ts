@@ -16,12 +16,12 @@ import {
   compareVersions,
 } from '../../etcd/db/restore/access-state.ts';
 import type { Role } from '../../proto/generated/authpb.ts';
+import type { AccessFile } from '../destination/access-names.ts';
 import { DamagedBackup } from '../destination/backups.ts';
-import { bytesField, bytesOfField, countOf, type Fields, fieldsOf } from '../keys/key-line.ts';
-import { decodeLines, fetchLines } from '../stream/lines-file.ts';
-import type { Series } from '../stream/series.ts';
-import type { Work } from '../work.ts';
-import type { AccessFile } from './access-names.ts';
+import type { Series } from '../destination/series.ts';
+import type { Work } from '../work/work.ts';
+import { bytesField, bytesOfField, countOf, type Fields, fieldsOf } from './key-line.ts';
+import { decodeLines, fetchLines } from './lines-file.ts';
 
 const format = 'etcd-ts users 1';
 const permissionTypes = ['read', 'write', 'readwrite'];

@@ -7,7 +7,7 @@
  * was made while the cluster had one of the revisions that follow, and counts from the time.
  */
 import { type AccessVersion, compareVersions } from '../../etcd/db/restore/access-state.ts';
-import { encryptedSuffix } from '../destination/metadata.ts';
+import { encryptedSuffix } from './metadata.ts';
 
 export type AccessFile = AccessVersion & {
   readonly name: string;

@@ -5,10 +5,10 @@
  *   2026-12-23T130000Z.88121-88190.2026-12-23T130012.345Z.jsonl.gz     revisions, last time
  */
 import { maybeParseId } from '../../proto/ids.ts';
-import type { AccessFile } from '../access/access-names.ts';
-import { encryptedSuffix } from '../destination/metadata.ts';
-import type { StoredFile } from '../destination/store.ts';
-import { fieldsIn, isOfHistory, type OfHistory } from '../history/record.ts';
+import type { AccessFile } from './access-names.ts';
+import { encryptedSuffix } from './metadata.ts';
+import { fieldsIn, isOfHistory, type OfHistory } from './record.ts';
+import type { StoredFile } from './store.ts';
 
 export type SeriesMetadata = OfHistory & {
   /** 2 for an encrypted series. */

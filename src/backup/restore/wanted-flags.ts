@@ -1,10 +1,10 @@
 /** The flags that choose what is restored. Each is obeyed or refused; an empty value is refused. */
-import { isHistoryId } from '../base/reports/history-summary.ts';
-import { maybeZonedTime } from '../base/text/zoned-time.ts';
-import type { Flag, FlagValues } from '../command-line/flag-values.ts';
-import { badArguments } from '../ctl/failure.ts';
-import { formatId, maybeParseId } from '../proto/ids.ts';
-import type { Point, Wanted } from './history/select.ts';
+import { isHistoryId } from '../../base/reports/history-summary.ts';
+import { maybeZonedTime } from '../../base/text/zoned-time.ts';
+import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
+import { badArguments } from '../../command-support/failure.ts';
+import { formatId, maybeParseId } from '../../proto/ids.ts';
+import type { Point, Wanted } from '../history/select.ts';
 
 export const wantedFlags: readonly Flag[] = [
   { name: 'to-revision', type: 'integer', about: 'Restore to this revision' },
