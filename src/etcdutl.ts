@@ -9,7 +9,7 @@ import { type DbStreams, runDbCommand } from './etcd/db/db.ts';
 import { defragCommand } from './etcd/db/defrag.ts';
 import { hashCommand } from './etcd/db/inspect/hash.ts';
 import { statusCommand } from './etcd/db/inspect/status.ts';
-import { restoreCommand } from './etcd/db/restore/restore.ts';
+import { restoreCommand } from './etcd/db/restore/restore-command.ts';
 import { DbInUse, DbRefusal, ExitCode } from './etcd/storage/data-dir/refusal.ts';
 import { servedEtcdVersion } from './version.ts';
 

@@ -2,11 +2,11 @@
 import { reasonToSkip, writeResult } from '../backup/restore/member-start.ts';
 import { badArguments } from '../command-support/failure.ts';
 import type { Call } from '../command-support/session/command.ts';
-import { restoredIdentity } from '../etcd/db/restore/restore.ts';
+import { identityOf } from '../etcd/db/restore/restore.ts';
 import { rootPasswordFlag } from '../etcd/db/root-password.ts';
 import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-folder.ts';
 import { formatId } from '../proto/ids.ts';
-import { NoRoom, restoreFlagsOf, type Seeding, seed, type WantedMember } from './seed.ts';
+import { NoRoom, newMemberOf, type Seeding, seed, type WantedMember } from './seed.ts';
 
 /** `working` connects to the source, which a skipped seed must not need. */
 export async function runSeed(
@@ -32,7 +32,7 @@ export async function runSeed(
       session.output.lines([session.form === 'json' ? JSON.stringify(json) : line]);
     });
   if (!flags.isGiven('result-file')) return;
-  const { clusterId } = await restoredIdentity(restoreFlagsOf(wanted));
+  const { clusterId } = await identityOf(newMemberOf(wanted));
   writeResult(call, { clusterId: formatId(clusterId) });
 }
 

@@ -7,7 +7,7 @@ import { membersToAsk } from '../backup/save/choose-member.ts';
 import { openBare } from '../backup/source/member-snapshot.ts';
 import { deadlineOf, findMembers, probeMember, type Source } from '../backup/source/source.ts';
 import { DiskScratch } from '../backup/work/scratch.ts';
-import { type Log, silentLog } from '../base/log.ts';
+import { warningLog } from '../backup/work/warning-log.ts';
 import type { Progress } from '../base/progress.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
@@ -19,10 +19,14 @@ import {
   nameOf,
 } from '../command-support/cluster/cluster-view.ts';
 import { badArguments } from '../command-support/failure.ts';
-import type { DbCall } from '../etcd/db/command.ts';
-import type { Result } from '../etcd/db/output.ts';
+import { memberResult, type Result } from '../etcd/db/output.ts';
 import { NewDataDir } from '../etcd/db/restore/new-data-dir.ts';
-import { QuotaTooSmall, restoreSnapshot, type Seed } from '../etcd/db/restore/restore.ts';
+import {
+  type NewMember,
+  QuotaTooSmall,
+  restoreSnapshot,
+  type Seed,
+} from '../etcd/db/restore/restore.ts';
 import { nodeDisk } from '../etcd/storage/file-system/node-disk.ts';
 import { methods } from '../proto/generated/descriptors.ts';
 import { formatId } from '../proto/ids.ts';
@@ -67,14 +71,16 @@ export async function seed(work: Seeding, wanted: WantedMember): Promise<Result>
     const dataDir = wanted.dataDir || `${wanted.name}.etcd`;
     await (await NewDataDir.begin(nodeDisk, dataDir, wanted.walDir)).abandon();
     const { path, record } = await download(work, view, member, scratch);
-    let result: Result | undefined;
-    const call = restoreCall(work, wanted, path, (printed) => (result = printed));
-    await restoreSnapshot(call, undefined, {
-      record,
-      quotaBytes: wanted.quotaBytes,
-      access: seededAccess,
-    });
-    return result as Result;
+    const { walDir, rootPasswordFile, quotaBytes } = wanted;
+    const request = {
+      member: newMemberOf(wanted),
+      dataDir,
+      walDir,
+      rootPasswordFile,
+      seed: { record, quotaBytes, access: seededAccess },
+    };
+    const reporting = { log: warningLog(say), progress: work.progress };
+    return memberResult(dataDir, await restoreSnapshot(path, request, reporting));
   } catch (error) {
     if (error instanceof QuotaTooSmall) throw noRoom(wanted, error);
     if (isNoSpace(error)) throw noDiskSpace(member.status?.dbSize ?? 0);
@@ -171,30 +177,10 @@ function noQuorum(error: unknown): never {
   throw new Refusal('NoSource', 'the source has no quorum, and a replica needs one to be seeded');
 }
 
-/** The flags of `etcd-ts db restore` that make this member. */
-export function restoreFlagsOf(wanted: WantedMember): DbCall['flags'] {
-  const { name, peerUrls } = wanted;
-  const texts: Readonly<Record<string, string>> = {
-    name,
-    'data-dir': wanted.dataDir,
-    'wal-dir': wanted.walDir,
-    'initial-advertise-peer-urls': peerUrls,
-    'initial-cluster': peerUrls.replace(/[^,]+/g, (url) => `${name}=${url}`),
-    'initial-cluster-token': wanted.token || randomUUID(),
-    'root-password-file': wanted.rootPasswordFile,
-  };
-  return { text: (flag: string) => texts[flag] ?? '', isOn: () => false, number: () => 0 };
-}
-
-function restoreCall(
-  { progress, say }: Seeding,
-  wanted: WantedMember,
-  path: string,
-  printResult: DbCall['printResult'],
-): DbCall {
-  const warn = (message: string): void => say(`Warning: ${message}`);
-  const log: Log = { ...silentLog, warn, error: warn, child: () => log };
-  return { operands: [path], flags: restoreFlagsOf(wanted), printResult, log, progress };
+/** A replica begins with one member. */
+export function newMemberOf({ name, peerUrls, token }: WantedMember): NewMember {
+  const initialCluster = peerUrls.replace(/[^,]+/g, (url) => `${name}=${url}`);
+  return { name, peerUrls, initialCluster, token: token || randomUUID() };
 }
 
 export class NoRoom extends Refusal {

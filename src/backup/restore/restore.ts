@@ -1,16 +1,11 @@
-import { type Log, silentLog } from '../../base/log.ts';
 import { revisionBump, timedBumpVariable } from '../../base/revision-bump.ts';
-import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
+import type { Flag } from '../../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
 import type { Call, Command } from '../../command-support/session/command.ts';
-import type { DbCall } from '../../etcd/db/command.ts';
-import { formatResult } from '../../etcd/db/output.ts';
+import { formatResult, memberResult, type Result } from '../../etcd/db/output.ts';
 import { HistoryMismatchError, type LaterHistory } from '../../etcd/db/restore/later-history.ts';
-import {
-  restoreCommand,
-  restoredIdentity,
-  restoreSnapshot,
-} from '../../etcd/db/restore/restore.ts';
+import { identityOf, type RestoreRequest, restoreSnapshot } from '../../etcd/db/restore/restore.ts';
+import { restoreCommand, restoreRequestOf } from '../../etcd/db/restore/restore-command.ts';
 import { isRootPasswordGiven } from '../../etcd/db/root-password.ts';
 import { formatId } from '../../proto/ids.ts';
 import { servedEtcdVersion } from '../../version.ts';
@@ -23,6 +18,7 @@ import { assertCanOpen, fetchHistory, fetchSnapshot } from '../history/fetch.ts'
 import type { RestorePlan } from '../history/reach.ts';
 import { type Choice, EmptyDestination, select, type Wanted } from '../history/select.ts';
 import { locationOf } from '../work/location.ts';
+import { warningLog } from '../work/warning-log.ts';
 import { doWork, type Work } from '../work/work.ts';
 import { bumpFor } from './bump.ts';
 import { fetchAccess, type RestoredAccess } from './fetch-access.ts';
@@ -98,9 +94,10 @@ async function runRestore(call: Call): Promise<void> {
   const { form } = session;
   if (form === 'protobuf') throw new Failure(exitCodes.badFeature, `${form} is not supported`);
   assertFlags(call);
+  const request = requestOf(call, wanted);
   const reason = reasonToSkip(call);
   await doWork(call, store, async (work) => {
-    const identity = await restoredIdentity(withToken(flags, ownToken(flags, wanted)));
+    const identity = await identityOf(request.member);
     const isAlone = identity.members.length === 1;
     const clusterId = formatId(identity.clusterId);
     if (reason !== undefined) {
@@ -108,7 +105,7 @@ async function runRestore(call: Call): Promise<void> {
       return work.say(reason);
     }
     try {
-      writeResult(call, await restoreMember(call, work, wanted, isAlone));
+      writeResult(call, await restoreMember(call, work, wanted, request, isAlone));
     } catch (error) {
       if (!(error instanceof EmptyDestination && flags.isOn('allow-empty')))
         throw refusalFor(call, error);
@@ -119,26 +116,25 @@ async function runRestore(call: Call): Promise<void> {
 }
 
 /** A moved cluster never has the ID of its source or of another tenant, even at the same URLs. */
-function ownToken(flags: FlagValues, { keyPrefix }: Wanted): string {
-  const given = flags.text('initial-cluster-token');
-  return keyPrefix === undefined ? given : tokenWith(given, [keyPrefix]);
-}
-
-function withToken(flags: FlagValues, token: string): Pick<FlagValues, 'text'> {
-  return { text: (name) => (name === 'initial-cluster-token' ? token : flags.text(name)) };
+function requestOf({ flags }: Call, { keyPrefix }: Wanted): RestoreRequest {
+  const request = restoreRequestOf(flags);
+  if (keyPrefix === undefined) return request;
+  const { member } = request;
+  return { ...request, member: { ...member, token: tokenWith(member.token, [keyPrefix]) } };
 }
 
 async function restoreMember(
   call: Call,
   work: Work,
   wanted: Wanted,
+  request: RestoreRequest,
   isAlone: boolean,
 ): Promise<RestoreResult> {
   const { flags, session } = call;
   const { store, clock, say } = work;
   const catalog = await (isAlone ? readCatalog(store) : settledCatalog(work, wanted));
   const isTimed = isAlone && Boolean(session.environment[timedBumpVariable]);
-  const request = { amount: flags.number('bump-revision'), from: flags.number('bump-from') };
+  const asked = { amount: request.bump ?? 0, from: flags.number('bump-from') };
   const { keyPrefix } = wanted;
   const makeData = async (path: string, history: LaterHistory | undefined, chosen: Chosen) => {
     const { revision, history: source } = chosen.choice;
@@ -146,21 +142,24 @@ async function restoreMember(
     // The clients of a moved tenant may have seen the revisions of both clusters.
     const isMoved = (keyPrefix ?? movedFromOf(catalog.histories, source)) !== undefined;
     const seen = isMoved ? catalog.histories : familyOf(catalog.histories);
-    const bump = bumpFor(seen, revision, { ...request, nowMs });
-    const given = ownToken(flags, wanted);
-    const changes = { bump: bump.amount, setsRootPassword: isRootPasswordGiven(flags) };
-    const token = isAlone ? given : tokenFor(given, chosen, changes);
-    const db = dbCall(call, work, path, { bump: bump.amount, token });
+    const bump = bumpFor(seen, revision, { ...asked, nowMs });
+    const setsRootPassword = isRootPasswordGiven(request.rootPasswordFile);
+    const changes = { bump: bump.amount, setsRootPassword };
+    const { token } = request.member;
+    const member = { ...request.member, token: isAlone ? token : tokenFor(token, chosen, changes) };
     const from = { historyId: source.id, revision, history, access: chosen.access.state };
     const move =
       keyPrefix === undefined
         ? undefined
         : await planMove(work, { keyPrefix, path, history, ...chosen, ...changes });
-    await restoreSnapshot(db, { ...from, ...move }).catch((error: unknown) => {
+    const whole = { ...request, member, bump: bump.amount, from: { ...from, ...move } };
+    const reporting = { log: warningLog(say), progress: work.progress };
+    const restored = await restoreSnapshot(path, whole, reporting).catch((error: unknown) => {
       // The size of the whole backup says nothing about that of one prefix.
       throw move ? error : explainNoSpace(error, path, history);
     });
-    return { bump, identity: await restoredIdentity(db.flags), movedKeys: move?.moved.keys.count };
+    printRestored(call, work, memberResult(request.dataDir, restored));
+    return { bump, identity: restored, movedKeys: move?.moved.keys.count };
   };
   const { choice, plan, access, made } = await restoreWanted(work, catalog, wanted, makeData);
   const { bump, identity, movedKeys } = made;
@@ -245,29 +244,9 @@ function assertVersion(named: string, { metadata }: Backup): void {
   throw new Failure(exitCodes.error, `${named} is not restored: ${versions}`);
 }
 
-function dbCall(
-  { flags, session }: Call,
-  work: Work,
-  path: string,
-  { bump, token }: { readonly bump: number; readonly token: string },
-): DbCall {
-  const { progress, say } = work;
+function printRestored({ session }: Call, { progress }: Work, result: Result): void {
   const { output, form } = session;
-  const warn = (message: string): void => say(`Warning: ${message}`);
-  const log: Log = { ...silentLog, warn, error: warn, child: () => log };
-  return {
-    operands: [path],
-    flags: {
-      ...withToken(flags, token),
-      isOn: (name) => (name === 'mark-compacted' ? bump > 0 : flags.isOn(name)),
-      number: (name) => (name === 'bump-revision' ? bump : flags.number(name)),
-    },
-    printResult: (result) => {
-      progress.hide();
-      const text = result.columns.map(([heading, value]) => `${heading} ${value}`).join(', ');
-      output.lines([formatResult({ text, ...result }, form === 'protobuf' ? 'simple' : form)]);
-    },
-    log,
-    progress,
-  };
+  progress.hide();
+  const text = result.columns.map(([heading, value]) => `${heading} ${value}`).join(', ');
+  output.lines([formatResult({ text, ...result }, form === 'protobuf' ? 'simple' : form)]);
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { silentLog } from '../../base/log.ts';
 import type { Progress } from '../../base/progress.ts';
 import { withBbolt } from '../../etcd/bootstrap/conversion/with-bbolt.ts';
-import { restoreCommand } from '../../etcd/db/restore/restore.ts';
+import { defaultMember, restoreSnapshot } from '../../etcd/db/restore/restore.ts';
 import { withStoppedMember } from '../../etcd/db/stopped-member.ts';
 import { DbRefusal } from '../../etcd/storage/data-dir/refusal.ts';
 import { nodeDisk } from '../../etcd/storage/file-system/node-disk.ts';
@@ -53,20 +53,8 @@ export class DiskScratch implements Scratch {
 
   async withRestored<T>(path: string, progress: Progress, use: (source: BboltSource) => T) {
     const dataDir = await this.#newPath();
-    const texts = new Map(restoreCommand.flags.map(({ name, initial }) => [name, initial]));
-    const text = (name: string): string => (name === 'data-dir' ? dataDir : texts.get(name)) ?? '';
     try {
-      await restoreCommand.run({
-        operands: [path],
-        flags: {
-          text,
-          isOn: (name) => text(name) === 'true',
-          number: (name) => Number(text(name)),
-        },
-        printResult: () => {},
-        log: silentLog,
-        progress,
-      });
+      await restoreSnapshot(path, { member: defaultMember, dataDir }, { log: silentLog, progress });
       return await withStoppedMember({ dataDir, walDir: '', disk: nodeDisk, log: silentLog }, use);
     } catch (error) {
       // A full disk here says nothing about the backup.

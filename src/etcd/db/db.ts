@@ -17,7 +17,7 @@ import { statusCommand } from './inspect/status.ts';
 import { formatResult, outputFormats, type Result } from './output.ts';
 import { resetRootCommand } from './reset-root.ts';
 import { importCommand } from './restore/import.ts';
-import { restoreCommand } from './restore/restore.ts';
+import { restoreCommand } from './restore/restore-command.ts';
 
 /** In the order of the help text. */
 const commands: readonly DbCommand[] = [

@@ -21,8 +21,8 @@ export const resetRootCommand: DbCommand = {
   operandCount: 1,
   flags: [{ ...rootPasswordFlag, about: 'a file with the new password, or - for standard input' }],
   run: async (call) => {
-    const isGiven = call.flags.text(rootPasswordFlag.name) !== '';
-    const password = isGiven ? await givenRootPassword(call) : undefined;
+    const file = call.flags.text(rootPasswordFlag.name);
+    const password = file === '' ? undefined : await givenRootPassword(file);
     if (password === undefined) {
       const exitCode = ExitCode.badArguments;
       throw new DbRefusal(`--${rootPasswordFlag.name} is required`, { exitCode });

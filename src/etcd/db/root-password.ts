@@ -10,7 +10,7 @@ import { readAuth, readUsers, writeRevision, writeUser } from '../state/auth/aut
 import { passwordBytesMax } from '../state/auth/password-hasher.ts';
 import type { Store } from '../storage/backend/checksums/checked-backend.ts';
 import { DbRefusal, ExitCode } from '../storage/data-dir/refusal.ts';
-import { type DbCall, textFlag } from './command.ts';
+import { textFlag } from './command.ts';
 
 const variable = 'ETCD_TS_RESTORE_ROOT_PASSWORD';
 
@@ -20,14 +20,16 @@ export const rootPasswordFlag = textFlag(
 );
 
 /** Reads no file, which may be a pipe that can be read once. */
-export function isRootPasswordGiven(flags: DbCall['flags']): boolean {
-  return flags.text(rootPasswordFlag.name) !== '' || Boolean(process.env[variable]);
+export function isRootPasswordGiven(path = ''): boolean {
+  return path !== '' || Boolean(process.env[variable]);
 }
 
-/** Returns undefined if no password is given. A line end after it does not count. */
-export async function givenRootPassword({ flags }: DbCall): Promise<string | undefined> {
-  if (!isRootPasswordGiven(flags)) return undefined;
-  const path = flags.text(rootPasswordFlag.name);
+/**
+ * Reads the password from `path`, or from the environment if `path` is empty. Returns undefined if
+ * no password is given. A line end after it does not count.
+ */
+export async function givenRootPassword(path: string): Promise<string | undefined> {
+  if (!isRootPasswordGiven(path)) return undefined;
   const refuse = (why: string): never => {
     const from = path === '' ? variable : `--${rootPasswordFlag.name}`;
     throw new DbRefusal(`${from}: ${why}`, { exitCode: ExitCode.badArguments });

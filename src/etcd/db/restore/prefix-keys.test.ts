@@ -10,7 +10,7 @@ import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { silentLog } from '../../../base/log.ts';
 import { noProgress } from '../../../base/progress.ts';
 import { findPrefixKeys } from './prefix-keys.ts';
-import { restoreCommand, restoreSnapshot } from './restore.ts';
+import { defaultMember, restoreSnapshot } from './restore.ts';
 
 /** Each change is one revision. */
 function dataOf(changes: readonly Change[]) {
@@ -60,17 +60,18 @@ test('no other data is on the disk at any moment of a move, so a kill leaves non
   );
   const [path, dataDir] = [join(dir, 'snapshot'), join(dir, 'data')];
   writeFileSync(path, snapshotOf(data));
-  const given = new Map(restoreCommand.flags.map(({ name, initial }) => [name, initial]));
-  const flags = {
-    text: (name: string) => (name === 'data-dir' ? dataDir : given.get(name)) ?? '',
-    isOn: (name: string) => name === 'mark-compacted',
-    number: () => 1_000,
-  };
   const keys = findPrefixKeys({ entries: () => data.entries }, undefined, utf8Bytes('/a/'));
   let isDone = false;
+  const from = {
+    historyId: '',
+    revision: 1,
+    history: undefined,
+    moved: { keys, fromClusterId: '1' },
+  };
   const restoring = restoreSnapshot(
-    { operands: [path], flags, printResult: () => {}, log: silentLog, progress: noProgress },
-    { historyId: '', revision: 1, history: undefined, moved: { keys, fromClusterId: '1' } },
+    path,
+    { member: defaultMember, dataDir, bump: 1_000, from },
+    { log: silentLog, progress: noProgress },
   ).finally(() => (isDone = true));
   const [whileStaged, onDisk] = [new Set<string>(), () => foundInFiles(dataDir, /HIDDEN|MOVED/g)];
   for (; !isDone; await yieldToLoop()) {

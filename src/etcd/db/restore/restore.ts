@@ -1,7 +1,8 @@
 import { emptyBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import { systemClock } from '../../../base/clock.ts';
 import { CopyingCursor, type PlacedCursor } from '../../../base/cursor.ts';
-import type { Flag } from '../../../command-line/flag-values.ts';
+import type { Log } from '../../../base/log.ts';
+import type { Progress } from '../../../base/progress.ts';
 import type { ConfState } from '../../../proto/generated/raftpb.ts';
 import { encodeReplicaRecord, type ReplicaRecordInit } from '../../../proto/generated/replicapb.ts';
 import { withProgress } from '../../bootstrap/conversion/import-progress.ts';
@@ -23,14 +24,12 @@ import { replicaKey } from '../../state/replica/replica-role.ts';
 import type { WriteTxn } from '../../storage/backend/backend.ts';
 import type { Store } from '../../storage/backend/checksums/checked-backend.ts';
 import { attachedLeases } from '../../storage/backend/lease-keys.ts';
-import { DbRefusal, ExitCode } from '../../storage/data-dir/refusal.ts';
+import { DbRefusal } from '../../storage/data-dir/refusal.ts';
 import { nodeDisk } from '../../storage/file-system/node-disk.ts';
 import type { BboltFile } from '../../storage/snap/bbolt-reader.ts';
 import { Wal } from '../../storage/wal/wal.ts';
-import { type DbCall, type DbCommand, operand, skipHashCheckFlag, textFlag } from '../command.ts';
 import { assertFile } from '../database.ts';
-import { memberResult } from '../output.ts';
-import { givenRootPassword, rootPasswordFlag, setRootPassword } from '../root-password.ts';
+import { givenRootPassword, setRootPassword } from '../root-password.ts';
 import {
   type AccessState,
   accessInSnapshot,
@@ -42,43 +41,38 @@ import { grantLeases, type LaterHistory, withLaterHistory } from './later-histor
 import { NewDataDir } from './new-data-dir.ts';
 import type { PrefixKeys } from './prefix-keys.ts';
 
-const flags: readonly Flag[] = [
-  textFlag('data-dir', 'where the data directory is made (default: NAME.etcd)', ''),
-  textFlag('wal-dir', 'where its log is made, if that is elsewhere', ''),
-  textFlag('name', "the new member's name", 'default'),
-  textFlag('initial-cluster', 'all members of the new cluster', 'default=http://localhost:2380'),
-  textFlag('initial-cluster-token', 'distinguishes clusters with the same URLs', 'etcd-cluster'),
-  textFlag('initial-advertise-peer-urls', "this member's peer URLs", 'http://localhost:2380'),
-  skipHashCheckFlag,
-  rootPasswordFlag,
-  {
-    name: 'bump-revision',
-    type: 'unsigned',
-    initial: '0',
-    about: 'how much the latest revision grows, so that no client sees one twice',
-  },
-  {
-    name: 'mark-compacted',
-    type: 'bool',
-    about: 'everything up to the bumped revision counts as compacted, so watches restart',
-  },
-  {
-    name: 'initial-memory-map-size',
-    type: 'unsigned',
-    initial: '0',
-    about: 'accepted for compatibility and ignored',
-  },
-];
-
-/** Creates a member of a new cluster from a snapshot, like `etcdutl snapshot restore`. */
-export const restoreCommand: DbCommand = {
-  name: 'restore',
-  operands: 'SNAPSHOT',
-  summary: 'a data directory for a member of a new cluster, from a snapshot file',
-  operandCount: 1,
-  flags,
-  run: (call) => restoreSnapshot(call),
+/** The first members of the new cluster, in the words of etcd's flags. They decide all IDs. */
+export type NewMember = {
+  readonly name: string;
+  readonly initialCluster: string;
+  readonly token: string;
+  readonly peerUrls: string;
 };
+
+export const defaultMember: NewMember = {
+  name: 'default',
+  initialCluster: 'default=http://localhost:2380',
+  token: 'etcd-cluster',
+  peerUrls: 'http://localhost:2380',
+};
+
+/** Says which data directory to make of a snapshot. */
+export type RestoreRequest = {
+  readonly member: NewMember;
+  readonly dataDir: string;
+  /** Empty or absent if the log lies in the data directory. */
+  readonly walDir?: string;
+  readonly skipsHashCheck?: boolean;
+  /** The revision grows by this much, and everything up to the new one counts as compacted. */
+  readonly bump?: number;
+  /** See `givenRootPassword`. Without it, root keeps the password that the snapshot has. */
+  readonly rootPasswordFile?: string;
+  readonly from?: FromBackup;
+  readonly seed?: Seed;
+};
+
+export type Restored = Identity & { readonly revision: number };
+type Reporting = { readonly log: Log; readonly progress: Progress };
 
 /** What a backup destination adds to a snapshot. */
 export type FromBackup = {
@@ -113,19 +107,22 @@ export class QuotaTooSmall extends DbRefusal {
   }
 }
 
-export async function restoreSnapshot(call: DbCall, from?: FromBackup, seed?: Seed): Promise<void> {
-  const wanted = readFlags(call);
-  const path = operand(call, 0);
-  const identity = await identityOf(wanted);
-  const rootPassword = await givenRootPassword(call);
+/** Creates a member of a new cluster. A failure leaves no data directory. */
+export async function restoreSnapshot(
+  path: string,
+  request: RestoreRequest,
+  { log, progress }: Reporting,
+): Promise<Restored> {
+  const { dataDir, walDir = '', skipsHashCheck = false, bump = 0, from, seed } = request;
+  const identity = await identityOf(request.member);
+  const rootPassword = await givenRootPassword(request.rootPasswordFile ?? '');
   const metadata = newLogMetadata(identity, systemClock);
-  const dir = await NewDataDir.begin(nodeDisk, wanted.dataDir, wanted.walDir);
+  const dir = await NewDataDir.begin(nodeDisk, dataDir, walDir);
   try {
     await assertFile(path);
-    const { log, progress } = call;
-    const file = { path, skipsHashCheck: wanted.skipsHashCheck, log, progress };
-    const revision = await withHashCheck(file, (signal) =>
-      fill(call, dir, identity, { bump: wanted.bump, from, seed, rootPassword, metadata }, signal),
+    const changes = { bump, from, seed, rootPassword, metadata };
+    const revision = await withHashCheck({ path, skipsHashCheck, log, progress }, (signal) =>
+      fill({ path, log, progress }, dir, identity, changes, signal),
     );
     const hasFormerIds = await hasMemberOf(path, identity);
     await makeLog(dir, identity, metadata);
@@ -133,8 +130,8 @@ export async function restoreSnapshot(call: DbCall, from?: FromBackup, seed?: Se
       id: '',
       kind: from?.moved ? 'moved' : 'restored',
       source: from?.moved?.fromClusterId ?? from?.historyId ?? '',
-      revision: revision - wanted.bump,
-      bumpedRevision: wanted.bump > 0 ? revision : 0,
+      revision: revision - bump,
+      bumpedRevision: bump > 0 ? revision : 0,
     });
     if (seed !== undefined) await dir.markAsReplica();
     await dir.finish();
@@ -144,63 +141,19 @@ export async function restoreSnapshot(call: DbCall, from?: FromBackup, seed?: Se
           'this cluster would reject the former members',
       );
     }
-    call.printResult(memberResult(wanted.dataDir, { ...identity, revision }));
+    return { ...identity, revision };
   } catch (error) {
     await dir.abandon();
     throw error;
   }
 }
 
-type Wanted = {
-  readonly dataDir: string;
-  readonly walDir: string;
-  readonly name: string;
-  readonly cluster: string;
-  readonly token: string;
-  readonly peerUrls: string;
-  readonly skipsHashCheck: boolean;
-  readonly bump: number;
-};
-
-function readFlags({ flags: given }: DbCall): Wanted {
-  const bump = given.number('bump-revision');
-  if (bump > 0 !== given.isOn('mark-compacted')) {
-    throw new DbRefusal('--mark-compacted required if --revision-bump > 0', {
-      exitCode: ExitCode.badArguments,
-    });
-  }
-  const name = given.text('name');
-  return {
-    dataDir: given.text('data-dir') || `${name}.etcd`,
-    walDir: given.text('wal-dir'),
-    name,
-    cluster: given.text('initial-cluster'),
-    token: given.text('initial-cluster-token'),
-    peerUrls: given.text('initial-advertise-peer-urls'),
-    skipsHashCheck: given.isOn('skip-hash-check'),
-    bump,
-  };
-}
-
-/** The member and cluster ids that a restore with these flags produces. */
-export async function restoredIdentity(given: Pick<DbCall['flags'], 'text'>): Promise<Identity> {
-  return await identityOf({
-    name: given.text('name'),
-    cluster: given.text('initial-cluster'),
-    token: given.text('initial-cluster-token'),
-    peerUrls: given.text('initial-advertise-peer-urls'),
-  });
-}
-
-async function identityOf({
-  name,
-  cluster,
-  token,
-  peerUrls,
-}: Pick<Wanted, 'name' | 'cluster' | 'token' | 'peerUrls'>): Promise<Identity> {
+/** The member and cluster IDs that a restore of this member produces. */
+export async function identityOf(member: NewMember): Promise<Identity> {
+  const { name, token, peerUrls } = member;
   const urls = parseUrls(peerUrls);
   if (!urls.ok) throw new DbRefusal(urls.error);
-  const initialCluster = parseInitialCluster(cluster);
+  const initialCluster = parseInitialCluster(member.initialCluster);
   if (!initialCluster.ok) throw new DbRefusal(initialCluster.error);
   const settings = {
     name,
@@ -225,7 +178,7 @@ type KeyChanges = { readonly bump: number; readonly from: FromBackup | undefined
 
 /** Returns the revision that the new cluster begins with. */
 async function fill(
-  call: DbCall,
+  { path, log, progress }: Reporting & { readonly path: string },
   dir: NewDataDir,
   { members, clusterId }: Identity,
   changes: KeyChanges & {
@@ -235,9 +188,8 @@ async function fill(
   },
   signal: AbortSignal | undefined,
 ): Promise<number> {
-  const { log, progress } = call;
   const index = members.length;
-  return await withBbolt(operand(call, 0), async (file) => {
+  return await withBbolt(path, async (file) => {
     const source = new RestoredBuckets(file, changes);
     const change = async (backend: Store): Promise<number> => {
       const { rootPassword: password, from } = changes;
