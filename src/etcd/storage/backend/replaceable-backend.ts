@@ -31,7 +31,7 @@ export interface FileBackend extends Backend {
   /** Checks the pages, checksums and sums of the latest commit. Reads and writes go on meanwhile. */
   walk?(options: WalkOptions): Promise<void>;
   /** Lets reads go on after one has failed inside lmdb, which spoils their shared transaction. */
-  renewReader?(): void;
+  replaceReader?(): void;
   /**
    * Copies the latest committed state, in full pages, to a folder that `open` can then use. Reads
    * and writes continue meanwhile. `afterStep` may throw. A failure leaves an unusable folder.

@@ -44,7 +44,7 @@ class CheckedBackend implements Store {
       found: (finding, hole) => listener.found(finding, hole),
       hasOtherCopies: () => listener.hasOtherCopies(),
       suspect: () => {
-        below.renewReader?.();
+        below.replaceReader?.();
         listener.suspect();
       },
     };

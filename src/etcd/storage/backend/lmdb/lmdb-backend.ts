@@ -62,7 +62,7 @@ import {
   readMetaPages,
   restrictToOwner,
 } from './prepare-file.ts';
-import { renewReader, type SharedReader } from './shared-reader.ts';
+import { renewReader, replaceReader, type SharedReader } from './shared-reader.ts';
 import { ensureStoreId } from './store-id.ts';
 import { verifyCheckpoint } from './verify-checkpoint.ts';
 import { checkBeforeOpen, walkCommit } from './walk-commit.ts';
@@ -209,7 +209,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     // Pin before the first write transaction, while the state matches the checkpoint on disk.
     this.#checkpointPin = this.#pinLatest();
     this.#dbs = openBuckets(this.#root);
-    this.renewReader();
+    renewReader(this.#root as unknown as Internals);
     this.#txn = new LmdbTxn(this.#dbs, undefined);
     this.#latest = new LmdbTxn(this.#dbs, undefined, true);
     this.#commits = new CommitInstructions(writingThread(this.#root, this.#dbs));
@@ -250,12 +250,12 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return this.#knownMeta;
   }
 
-  renewReader(): void {
-    renewReader(this.#root as unknown as Internals);
+  replaceReader(): void {
+    replaceReader(this.#root as unknown as Internals);
   }
 
   #forgetLastCommit(): void {
-    this.renewReader();
+    renewReader(this.#root as unknown as Internals);
     this.#knownSizeBytes = undefined;
     this.#knownInUseBytes = undefined;
     this.#knownMeta = undefined;
@@ -337,7 +337,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
    */
   #prepareTransaction(changes?: Changes): readonly PageWrite[] {
     this.#root.transactionSync(() => ABORT);
-    this.renewReader();
+    renewReader(this.#root as unknown as Internals);
     const reachedBytes = this.sizeBytes() + mapMarginBytes;
     if (reachedBytes <= this.#mapBytes) return this.#freeList.sortIfDue(this.sizeBytes(), changes);
     // The binding adds a map of twice the size when the file outgrows the last one.
@@ -538,7 +538,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
 
   #pinLatest(): Pin {
     // Otherwise the binding may hand out the transaction that earlier reads used.
-    this.renewReader();
+    renewReader(this.#root as unknown as Internals);
     return this.#root.useReadTransaction();
   }
 

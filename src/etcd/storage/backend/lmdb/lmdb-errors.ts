@@ -3,8 +3,8 @@ import { StatusError } from '../../../../proto/errors.ts';
 import { blockBytes } from '../../file-system/volume-space.ts';
 import { dataName } from './prepare-file.ts';
 
-/** MDB_PAGE_NOTFOUND, MDB_CORRUPTED and MDB_INVALID. */
-const damageCodes: readonly unknown[] = [-30_797, -30_796, -30_793];
+/** MDB_PAGE_NOTFOUND, MDB_CORRUPTED and MDB_INVALID, and MDB_BAD_TXN for each read after them. */
+const damageCodes: readonly unknown[] = [-30_797, -30_796, -30_793, -30_782];
 
 /** Whether lmdb itself has met a page that cannot be right. */
 export function isLmdbDamage(error: unknown): boolean {
@@ -16,6 +16,7 @@ export function maybeWriteFailure(dir: string, cause: unknown): Error | undefine
   // A transaction may also end with an error for a client, whose gRPC code is a number too.
   if (cause instanceof StatusError) return undefined;
   if (typeof (cause as { code?: unknown }).code !== 'number') return undefined;
+  if (isLmdbDamage(cause)) return new Error(`cannot write to ${dir}/${dataName}`, { cause });
   const stats = statfsSync(dir);
   const room = `the disk has ${stats.bavail * blockBytes(stats)} bytes free`;
   return new Error(`cannot write to ${dir}/${dataName}, ${room}`, { cause });

@@ -60,7 +60,8 @@ export async function verifyCheckpoint({ dir, disk, log }: StoreFile): Promise<v
       throw exitError(
         'DamagedData',
         `${path} does not match its checkpoint. It is damaged, or was copied while its member ` +
-          `was running: use a copy of a stopped member, ${remedy}`,
+          `was running: use a copy of a stopped member, ${remedy}. ` +
+          'If it is the last copy, docs/damaged-data.md says how to salvage it',
         { cause },
       );
     });
