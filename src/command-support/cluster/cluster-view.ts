@@ -133,8 +133,8 @@ function damaged(view: ClusterView, member: MemberView): Finding {
   const isSound = (other: MemberView): boolean => !other.isLearner && !isDamaged(other);
   if (!view.members.some(isSound)) {
     const next =
-      'no voter has a sound copy: restore a backup, or save what can be read with "etcd-ts ' +
-      'backup export", stop the member and run "etcd-ts db check"; see docs/damaged-data.md';
+      'no voter has a sound copy: restore a backup, or stop the member and salvage its store ' +
+      'with "etcd-ts db surgery"; docs/damaged-data.md has the steps';
     return { what, next };
   }
   const next =

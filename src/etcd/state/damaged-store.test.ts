@@ -28,7 +28,7 @@ import {
 } from '../../proto/generated/etcdserverpb.ts';
 import { runDb } from '../db/db.ts';
 import { isLeaf } from '../storage/backend/lmdb/lmdb-page.ts';
-import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
+import { dataName, pageBytes } from '../storage/backend/lmdb/prepare-file.ts';
 import type { LiveState } from './live-state.ts';
 import { systemMachine } from './machine.ts';
 import { walkStore } from './store-walk.ts';
@@ -156,6 +156,27 @@ for (const [what, end, written] of [
   });
 }
 
+test('a read of a damaged page fails no other read, although a checkpoint shares its reader', async () => {
+  const copy = await sample.copyTo(newDir());
+  const state = await copy.open({ walks: false });
+  await state.current.backend.checkpoint();
+  const pin = state.current.backend.pin();
+  const file = await copy.file();
+  const { value } = mapOf(file).records.find((one) => one.value.includes('later 100;'))!;
+  const handle = await open(join(await copy.stateDir(), dataName), 'r+');
+  const at = value.byteOffset - file.byteOffset;
+  await handle.write(Buffer.alloc(pageBytes), 0, pageBytes, at - (at % pageBytes));
+  await handle.close();
+  for (let time = 0; time < 2; time++) {
+    assert.throws(() => range(state, { key: keyOf(100) }), DamageError);
+    assert.match(range(state, { key: keyOf(200 + time) }), /later 20/);
+  }
+  assert.throws(() => pin.get('index', keyOf(1)), DamageError);
+  pin.close();
+  void apply(state, { put: { key: keyOf(1) } });
+  await state.close();
+});
+
 test('an event that comes from an outdated index is not served after the walk', async () => {
   const firstLeaf = ({ pages }: StoreMap) =>
     pages.find(({ table, page }) => table === 'index' && isLeaf(page))!.page;
@@ -257,10 +278,14 @@ for (const [which, damaged] of [
     const { code, text } = await db(...surgery, '--skip-damaged');
     assert.equal(code, 0, text);
     assert.match(text, /^lost: table history: the record of revision \d+ does not match/m);
+    const changed =
+      which === 'the last' ? /"key\/1570" was deleted, and is back/ : /"key\/1200" is back at/;
+    assert.match(text, changed);
+    assert.equal(text.match(/^changed: "/gm)?.length, 1);
     cpSync(salvaged, await output.stateDir(), { recursive: true });
     const opened = await output.open({ walks: true });
     const { store } = opened.current;
-    assert.deepEqual([store.currentRevision, opened.damage.finding], [617, undefined]);
+    assert.deepEqual([store.currentRevision, opened.damage.finding], [1_000_000_617, undefined]);
     assert.throws(() => store.changes(400, 1_000), /has been compacted/);
     await store.resumeCompaction();
     assert.match(range(opened, { key: keyOf(100) }), which === 'the last' ? /later/ : /first/);

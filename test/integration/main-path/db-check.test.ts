@@ -6,6 +6,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { utf8Bytes, utf8Text } from '../../../src/base/bytes.ts';
 import { parseContents } from '../../../src/operator/features/ownership/volume-contents.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
+import { Compare_CompareTarget } from '../../../src/proto/generated/etcdserverpb.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
 
@@ -116,5 +118,95 @@ test('a member starts on the output of surgery', { skip }, async (t) => {
     await cluster.restart(member);
     assert.deepEqual(await allKeys(cluster), expected);
     await putKeys(cluster, 10);
+  });
+});
+
+function ask<Init, Response>(
+  cluster: ProcessCluster,
+  {
+    path,
+    encodeRequest,
+    decodeResponse,
+  }: {
+    path: string;
+    encodeRequest(init: Init): Uint8Array;
+    decodeResponse(bytes: Uint8Array): Response;
+  },
+  request: NoInfer<Init>,
+): Promise<Response> {
+  return cluster.client(cluster.member(0)).call(path, encodeRequest(request), decodeResponse);
+}
+
+/** Changes a byte of each copy of this text in a stopped member's store. */
+function spoil(dataDir: string, text: string): void {
+  const state = join(dataDir, 'member/state');
+  const path = join(state, readdirSync(state)[0] ?? '', 'state.lmdb');
+  const spoiled = readFileSync(path, 'latin1').replaceAll(text, `!${text.slice(1)}`);
+  writeFileSync(path, spoiled, 'latin1');
+}
+
+test('a salvage loses no transaction that only the log has', { skip }, async (t) => {
+  await withCluster(t, { size: 1 }, async (cluster) => {
+    const member = cluster.member(0);
+    const { dataDir } = member.config;
+    const modRevision = (await cluster.client(member).put('k/lost', 'precious')).header?.revision;
+    await member.stop();
+    await cluster.restart(member);
+    await ask(cluster, methods.KV.Txn, {
+      compare: [{ key: utf8Bytes('k/lost'), target: Compare_CompareTarget.MOD, modRevision }],
+      success: [{ requestPut: { key: utf8Bytes('k/order'), value: utf8Bytes('paid') } }],
+    });
+    await member.kill('SIGKILL');
+    spoil(dataDir, 'precious');
+    const salvage = (output: string, ...more: string[]) =>
+      db('surgery', 'rebuild-derived', dataDir, '--skip-damaged', '--output', output, ...more);
+    assert.match((await salvage(`${dataDir}-new`)).stderr, /1 transaction .* --replay-anyway/);
+    assert.equal((await salvage(`${dataDir}-forced`, '--replay-anyway')).code, 0);
+    await cluster.restart(member);
+    await member.stop();
+    // A plain put has one outcome, and is applied by the salvage.
+    await cluster.restart(member);
+    await cluster.client(member).put('k/last', 'put');
+    await member.kill('SIGKILL');
+    const { code, stdout } = await salvage(`${dataDir}-new`);
+    assert.equal(code, 0, stdout);
+    assert.match(stdout, /^changed: "k\/lost" is gone\nthe revision is now 1000000004,/m);
+    renameSync(dataDir, `${dataDir}-old`);
+    renameSync(`${dataDir}-new`, dataDir);
+    await cluster.restart(member);
+    assert.deepEqual(await allKeys(cluster), ['k/last 4 put', 'k/order 3 paid']);
+    await putKeys(cluster, 3);
+  });
+});
+
+test("a salvage that loses root's record leaves a root for reset-root", { skip }, async (t) => {
+  await withCluster(t, { size: 1 }, async (cluster) => {
+    const member = cluster.member(0);
+    const { dataDir } = member.config;
+    const { UserAdd, UserGrantRole, AuthEnable } = methods.Auth;
+    await ask(cluster, UserAdd, { name: 'root', password: 'old' });
+    await ask(cluster, UserGrantRole, { user: 'root', role: 'root' });
+    await ask(cluster, AuthEnable, {});
+    await member.stop();
+    spoil(dataDir, '$2a$');
+    const output = `${dataDir}-new`;
+    const made = await db(
+      'surgery',
+      'rebuild-derived',
+      dataDir,
+      '--skip-damaged',
+      '--output',
+      output,
+    );
+    assert.match(made.stdout, /root is made anew/);
+    renameSync(dataDir, `${dataDir}-old`);
+    renameSync(output, dataDir);
+    await cluster.restart(member);
+    const logIn = (password: string) => cluster.client(member).login('root', password);
+    for (const password of ['', 'old'])
+      await assert.rejects(logIn(password), /authentication failed/);
+    writeFileSync(`${dataDir}-password`, 'new');
+    await db('reset-root', dataDir, '--root-password-file', `${dataDir}-password`);
+    await logIn('new');
   });
 });

@@ -1,19 +1,13 @@
-import { compareBytes, utf8Bytes } from '../../../base/bytes.ts';
+import { compareBytes, emptyBytes, utf8Bytes } from '../../../base/bytes.ts';
 import { noProgress, type Progress } from '../../../base/progress.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
 import { plural } from '../../../base/text/plural.ts';
 import { limits } from '../../config/limits.ts';
 import { importBuckets } from '../../state/apply/state-import.ts';
 import { rootName } from '../../state/auth/auth-info.ts';
-import { writeEnabled } from '../../state/auth/auth-record.ts';
-import {
-  mayHoldOrphans,
-  readRevisionMarks,
-  scheduledCompactKey,
-  skipOrphanSweep,
-} from '../../state/mvcc/compaction.ts';
+import { readAuth, writeEnabled, writeUser } from '../../state/auth/auth-record.ts';
+import { mayHoldOrphans, skipOrphanSweep } from '../../state/mvcc/compaction.ts';
 import { isTombstone, keyValueOf } from '../../state/mvcc/history-record.ts';
-import { keyOf } from '../../state/mvcc/key-value.ts';
 import { etcdRevisionKey, historyKeyBytes, mainOf, subOf } from '../../state/mvcc/revision.ts';
 import {
   type Backend,
@@ -27,7 +21,6 @@ import { mismatchText } from '../../storage/backend/checksums/damage.ts';
 import {
   isInline,
   isIntact,
-  isKeyIntact,
   keyCrcOf,
   matchesSide,
   sideKey,
@@ -35,6 +28,7 @@ import {
 import type { Meta } from '../../storage/backend/lmdb/lmdb-page.ts';
 import { partialKey, partialMark } from '../../storage/backend/write-behind/commit-parts.ts';
 import { DbRefusal } from '../../storage/data-dir/refusal.ts';
+import { type ChangedKeys, changedKeys } from './changed-keys.ts';
 import { parseHistoryRecord } from './check-keys.ts';
 import { checkTables } from './check-tables.ts';
 import { Findings, printable } from './findings.ts';
@@ -68,6 +62,8 @@ export type SalvageResult = {
   readonly unreadable: number;
   /** Per table, how many entries its root counts that the copy lacks. */
   readonly lostEntries: Readonly<Record<string, number>>;
+  /** Set if a rebuild has lost versions. The caller must then `finishAfterLoss`. */
+  readonly changed: ChangedKeys | undefined;
 };
 
 export type SalvageOptions = {
@@ -114,10 +110,9 @@ class Salvage {
   readonly #knownPages = new Set<number>();
   /** Set for a partial state, whose later history belongs to entries that the log replays. */
   readonly #wholeUpTo: Uint8Array | undefined;
-  readonly #hasChecksums: boolean;
+  readonly #file: LmdbFile;
+  readonly #meta: Meta;
   #unreadable = 0;
-  /** The newest revision of which only the value is damaged. */
-  #lostRevision = 0;
 
   constructor(
     file: LmdbFile,
@@ -126,7 +121,8 @@ class Salvage {
     backend: Backend,
     options: SalvageOptions,
   ) {
-    this.#hasChecksums = file.hasChecksums;
+    this.#file = file;
+    this.#meta = meta;
     this.#plan = plan;
     this.#backend = backend;
     this.#options = options;
@@ -163,16 +159,7 @@ class Salvage {
     if (rebuilds) await this.#rebuild();
     this.#backend.write((txn) => {
       txn.delete('local', partialKey);
-      // A store that has lost the record of its authentication must not come back open to all.
-      const hasRoot = txn.get('authUsers', utf8Bytes(rootName)) !== undefined;
-      if (
-        hasRoot &&
-        this.#losses.some((loss) => loss.table === 'auth') &&
-        !cleared.includes('auth')
-      ) {
-        writeEnabled(txn, true);
-      }
-      if (rebuilds && 'history' in this.#lostEntries) this.#compactHistory(txn);
+      this.#mendAuthentication(txn);
       if ('index' in this.#lostEntries || 'index_long' in this.#lostEntries) skipOrphanSweep(txn);
     });
     await this.#backend.checkpoint();
@@ -180,13 +167,37 @@ class Salvage {
       losses: this.#losses,
       unreadable: this.#unreadable,
       lostEntries: this.#lostEntries,
+      changed: rebuilds && 'history' in this.#lostEntries ? this.#changedKeys() : undefined,
     };
   }
 
-  /** A watch or a read of an earlier revision would otherwise miss the lost versions silently. */
-  #compactHistory(txn: WriteTxn): void {
-    const revision = Math.max(this.#lostRevision, ...Object.values(readRevisionMarks(txn)));
-    txn.put('meta', scheduledCompactKey, etcdRevisionKey(revision, 0, false));
+  /** A store that has lost a record must come back neither open to all, nor closed to all. */
+  #mendAuthentication(txn: WriteTxn): void {
+    const hasLost = (table: Bucket): boolean =>
+      table in this.#lostEntries && !this.#plan.cleared.includes(table);
+    const name = utf8Bytes(rootName);
+    if (txn.get('authUsers', name) !== undefined) {
+      if (hasLost('auth')) writeEnabled(txn, true);
+    } else if (hasLost('authUsers') && readAuth(txn).enabled) {
+      // No password matches an empty hash.
+      writeUser(txn, { name, password: emptyBytes, roles: [rootName], options: undefined });
+      const message = 'root is made anew, without a password: "etcd-ts db reset-root" gives it one';
+      this.#losses.push({ table: 'authUsers', page: undefined, message });
+    }
+  }
+
+  /** The rebuild reads no index, so damage there is no loss. */
+  #changedKeys(): ChangedKeys {
+    const reads = new LmdbReads(this.#file, this.#meta, { onDamage: () => {} });
+    const entriesOf = (table: Bucket): number => reads.root(table)?.entries ?? 0;
+    const whole = this.#wholeUpTo;
+    const old = {
+      reads,
+      hasChecksums: this.#file.hasChecksums,
+      entries: entriesOf('index') + entriesOf('index_long'),
+      wholeRevision: whole === undefined ? Infinity : whole.length > 0 ? mainOf(whole) : 0,
+    };
+    return this.#backend.read((rebuilt) => changedKeys(old, rebuilt));
   }
 
   #beginCounting(): void {
@@ -256,12 +267,7 @@ class Salvage {
         copied();
         continue;
       }
-      if (!this.#isIntact('history', key, record)) {
-        if (isKeyIntact('history', keyCrcOf(key), record, 0, record.length)) {
-          this.#lostRevision = mainOf(key);
-        }
-        continue;
-      }
+      if (!this.#isIntact('history', key, record)) continue;
       const problem = recordProblem(key, record);
       if (problem === undefined) {
         copied();
@@ -277,15 +283,14 @@ class Salvage {
 
   /** A damaged record would get a new checksum in the copy, and nothing would find it again. */
   #isIntact(table: Bucket, key: Uint8Array, value: Uint8Array): boolean {
-    if (!this.#hasChecksums) return true;
+    if (!this.#file.hasChecksums) return true;
     const side = isInline(table) ? undefined : this.#reads.get('checksums', sideKey(table, key));
     const isRight = isInline(table)
       ? isIntact(table, keyCrcOf(key), value, 0, value.length)
       : side !== undefined && matchesSide(key, value, side);
     if (isRight) return true;
     this.#unreadable += 1;
-    const message = mismatchText(table, key) + (table === 'history' ? ownerOf(value) : '');
-    this.#lose({ table, page: undefined, message });
+    this.#lose({ table, page: undefined, message: mismatchText(table, key) });
     return false;
   }
 
@@ -302,15 +307,6 @@ class Salvage {
 
   #lose(loss: Loss): void {
     if (this.#losses.length < lossesDescribedMax) this.#losses.push(loss);
-  }
-}
-
-/** The key of a damaged history record, as far as it can be read. */
-function ownerOf(record: Uint8Array): string {
-  try {
-    return `; it seems to be a version of ${printable(keyOf(keyValueOf(record)))}`;
-  } catch {
-    return '';
   }
 }
 

@@ -204,7 +204,11 @@ test('a damaged history keeps all other versions, with consistent tables', async
     const { lostEntries } = JSON.parse(out) as { lostEntries: Record<string, number> };
     const kept = new Set(contents(sample));
     for (const line of contents(output)) {
-      const isMadeUp = line.startsWith('auth ') || line.startsWith(`meta ${compactionKey} `);
+      // A bump's record has no value, and this is the hash of none.
+      const isBump = 'history' in lostEntries && /^key \w+ e3b0c44298fc1c14/.test(line);
+      const isRoot = 'authUsers' in lostEntries && line.startsWith('authUsers 726f6f74 ');
+      const isMadeUp =
+        isBump || isRoot || line.startsWith('auth ') || line.startsWith(`meta ${compactionKey} `);
       assert.ok(kept.has(line) || isMadeUp, `seed ${seed}: ${line} ${err}`);
     }
     const report = await checkDir(output, '');

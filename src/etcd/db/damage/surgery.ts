@@ -4,7 +4,7 @@ import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { silentLog } from '../../../base/log.ts';
 import { plural } from '../../../base/text/plural.ts';
 import type { Flag } from '../../../command-line/flag-values.ts';
-import { type Bucket } from '../../storage/backend/backend.ts';
+import type { Backend, Bucket } from '../../storage/backend/backend.ts';
 import { openStore } from '../../storage/backend/checksums/open-store.ts';
 import { writeCheckpoint } from '../../storage/backend/lmdb/checkpoint-file.ts';
 import type { Meta } from '../../storage/backend/lmdb/lmdb-page.ts';
@@ -15,7 +15,7 @@ import {
   pageBytes,
 } from '../../storage/backend/lmdb/prepare-file.ts';
 import { partialMark } from '../../storage/backend/write-behind/commit-parts.ts';
-import { stagingName } from '../../storage/data-dir/data-dir.ts';
+import { type DataDir, stagingName } from '../../storage/data-dir/data-dir.ts';
 import { DbRefusal, ExitCode } from '../../storage/data-dir/refusal.ts';
 import { copyFile } from '../../storage/file-system/copy-file.ts';
 import { copyFolder, syncFolder } from '../../storage/file-system/copy-folder.ts';
@@ -28,6 +28,8 @@ import {
   parseMetaChoice,
   type StoreDir,
 } from '../store-dir.ts';
+import { finishAfterLoss, replayFlag } from './after-loss.ts';
+import type { ChangedKeys } from './changed-keys.ts';
 import { checkDir, checkResult } from './check.ts';
 import { Findings } from './findings.ts';
 import type { LmdbFile } from './lmdb-file.ts';
@@ -47,6 +49,9 @@ const skipFlag: Flag = {
   type: 'bool',
   about: 'leave out what cannot be read, instead of refusing',
 };
+
+/** `revision` is the bumped one of a store that has lost versions. */
+type Outcome = SalvageResult & { readonly revision?: number };
 
 const rebuilding: SalvagePlan = { cleared: [], cut: undefined, rebuilds: true };
 
@@ -69,8 +74,9 @@ const revertMeta: DbCommand = {
       const meta = to === 'checkpoint' ? file.metas[0] : previousOf(file);
       if (meta === undefined) throw new DbRefusal('no other meta page can be read');
       if (partialMark(new LmdbReads(file, meta, { onDamage: () => {} })) !== undefined) {
-        const salvaged = await salvageState(call, file, meta, rebuilding, state);
-        return withoutSilentLoss(salvaged, false, 'surgery rebuild-derived --skip-damaged');
+        return await salvageState(call, file, meta, rebuilding, state, async (salvaged) =>
+          withoutSilentLoss(salvaged, false, 'surgery rebuild-derived --skip-damaged'),
+        );
       }
       await revertTo(file, meta, state);
       return undefined;
@@ -121,7 +127,7 @@ const rebuildDerived: DbCommand = {
   operands: 'DIR',
   summary: 'a copy with all derived tables rebuilt from the history',
   operandCount: 1,
-  flags: [outputFlag, walDirFlag, metaFlag, skipFlag],
+  flags: [outputFlag, walDirFlag, metaFlag, skipFlag, replayFlag],
   run: async (call) => {
     await salvageInto(call, rebuilding);
   },
@@ -149,19 +155,23 @@ function wholeNumber(name: string, text: string): number {
 }
 
 async function salvageInto(call: DbCall, plan: SalvagePlan): Promise<void> {
-  await operate(call, parseMetaChoice(call.flags.text('meta')), async (file, state) => {
+  await operate(call, parseMetaChoice(call.flags.text('meta')), async (file, state, member) => {
     const [meta] = file.metas;
     if (meta === undefined) throw new DbRefusal('no meta page can be read');
     const { cut } = plan;
     if (cut !== undefined && !(cut.page >= 2 && cut.page <= meta.lastPage)) {
       throw new DbRefusal(`page ${cut.page} is outside the store's pages, 2 to ${meta.lastPage}`);
     }
-    const salvaged = await salvageState(call, file, meta, plan, state);
-    const [first] = salvaged.losses;
-    if (cut !== undefined && first === undefined && isEmpty(salvaged.lostEntries)) {
-      throw new DbRefusal(`page ${cut.page} holds no table data to clear`);
-    }
-    return withoutSilentLoss(salvaged, call.flags.isOn('skip-damaged'), '--skip-damaged');
+    return await salvageState(call, file, meta, plan, state, async (salvaged, backend) => {
+      const { losses, lostEntries, changed } = salvaged;
+      if (cut !== undefined && losses.length === 0 && isEmpty(lostEntries)) {
+        throw new DbRefusal(`page ${cut.page} holds no table data to clear`);
+      }
+      withoutSilentLoss(salvaged, call.flags.isOn('skip-damaged'), '--skip-damaged');
+      if (changed === undefined) return salvaged;
+      const replays = call.flags.isOn(replayFlag.name);
+      return { ...salvaged, revision: await finishAfterLoss(backend, changed, member, replays) };
+    });
   });
 }
 
@@ -170,12 +180,14 @@ function withoutSilentLoss(
   skips: boolean,
   howToSkip: string,
 ): SalvageResult {
-  if (salvaged.unreadable === 0 || skips) return salvaged;
+  // A lost write leaves only readable pages, and shows in the count.
+  const lost = Math.max(salvaged.unreadable, salvaged.changed === undefined ? 0 : 1);
+  if (lost === 0 || skips) return salvaged;
   const [first] = salvaged.losses;
   const page = first?.page === undefined ? '' : `, page ${first.page}`;
   const where = first === undefined ? '' : ` (table ${first.table}${page})`;
   throw new DbRefusal(
-    `${plural(salvaged.unreadable, 'page or record', 'pages or records')} ` +
+    `${plural(lost, 'page or record', 'pages or records')} ` +
       `cannot be read${where}: ${howToSkip} leaves them out`,
   );
 }
@@ -186,10 +198,12 @@ async function salvageState(
   meta: Meta,
   plan: SalvagePlan,
   state: string,
-): Promise<SalvageResult> {
+  finish: (salvaged: SalvageResult, backend: Backend) => Promise<Outcome>,
+): Promise<Outcome> {
   const backend = await openStore({ dir: state, disk: nodeDisk, log: silentLog });
   try {
-    return await salvage(file, meta, plan, backend, { yieldToLoop, progress });
+    const salvaged = await salvage(file, meta, plan, backend, { yieldToLoop, progress });
+    return await finish(salvaged, backend);
   } finally {
     await backend.close();
   }
@@ -203,17 +217,17 @@ function isEmpty(record: Readonly<Record<string, number>>): boolean {
 async function operate(
   call: DbCall,
   choice: 'auto' | 'file' | 'checkpoint',
-  write: (file: LmdbFile, state: string) => Promise<SalvageResult | undefined>,
+  write: (file: LmdbFile, state: string, member?: DataDir) => Promise<Outcome | undefined>,
 ): Promise<void> {
   const output = call.flags.text('output');
   if (output === '') throw new DbRefusal('--output is needed: nothing is changed in place');
   if (await lstat(output).catch(() => undefined)) throw new DbRefusal(`${output} already exists`);
   const dir = await openStoreDir(operand(call, 0), call.flags.text('wal-dir'));
-  let salvaged: SalvageResult | undefined;
+  let salvaged: Outcome | undefined;
   try {
     const { file } = await openStateFile(dir.state, choice, new Findings());
     try {
-      salvaged = await write(file, await copyRest(dir, join(output, stagingName)));
+      salvaged = await write(file, await copyRest(dir, join(output, stagingName)), dir.member);
       await putInPlace(dir, output);
     } catch (error) {
       await rm(output, { recursive: true, force: true });
@@ -289,23 +303,41 @@ async function revertTo(file: LmdbFile, meta: Meta, state: string): Promise<void
 async function printOutcome(
   call: DbCall,
   output: string,
-  salvaged: SalvageResult | undefined,
+  salvaged: Outcome | undefined,
 ): Promise<void> {
   const report = await checkDir(output, '', 'auto', call.progress);
   const checked = checkResult(report);
-  const { losses = [], lostEntries = {} } = salvaged ?? {};
+  const { losses = [], lostEntries = {}, changed, revision } = salvaged ?? {};
   const lost = Object.entries(lostEntries).map(([table, count]) => `${count} of ${table}`);
   const lines = losses.map(({ table, page, message }) => {
     const at = page === undefined ? '' : `, page ${page}`;
     return `lost: table ${table}${at}: ${message}`;
   });
+  if (changed !== undefined) lines.push(...changeLines(changed, revision));
   const summary = `entries lost: ${lost.length === 0 ? 'none' : lost.join(', ')}`;
   call.printResult({
     columns: [['output', output], ['entries lost', lost.join(', ')], ...checked.columns],
     fields: [['Output', output], ['EntriesLost', lost.join(', ')], ...checked.fields],
-    json: { output, lostEntries, losses, check: checked.json },
+    json: {
+      output,
+      lostEntries,
+      losses,
+      changedKeys: changed?.lines,
+      revision,
+      check: checked.json,
+    },
     text: [...lines, ...(salvaged === undefined ? [] : [summary]), checked.text].join('\n'),
   });
   if (!report.findings.isDamaged) return;
-  throw new DbRefusal(`${output} is still damaged`, { exitCode: ExitCode.damaged });
+  const exitCode = ExitCode.damaged;
+  throw new DbRefusal(`${output} is still damaged: delete it, or run surgery on it`, { exitCode });
+}
+
+function changeLines({ lines, count, isComplete }: ChangedKeys, revision = 0): string[] {
+  return [
+    ...lines.map((line) => `changed: ${line}`),
+    ...(count > lines.length ? [`changed: ${plural(count - lines.length, 'more key')}`] : []),
+    ...(isComplete ? [] : ['changed: perhaps other keys, which the index cannot tell']),
+    `the revision is now ${revision}, and earlier ones are compacted, so that clients list again`,
+  ];
 }

@@ -1,5 +1,5 @@
 /** Finds the live keys of one prefix in a snapshot, which has its keys in the order of revisions. */
-import { equalBytes } from '../../../base/bytes.ts';
+import { placeUnder } from '../../../base/key-prefix.ts';
 import { keyOf } from '../../state/mvcc/key-value.ts';
 import { parseEtcdRevisionKey } from '../../state/mvcc/revision.ts';
 import type { BboltFile } from '../../storage/snap/bbolt-reader.ts';
@@ -14,8 +14,6 @@ export type PrefixKeys = {
   has(entry: Entry): boolean;
 };
 
-const slash = '/'.charCodeAt(0);
-
 /** Reads the whole history once, and holds the names of the prefix's keys in memory. */
 export function findPrefixKeys(
   file: Pick<BboltFile, 'entries'>,
@@ -23,11 +21,11 @@ export function findPrefixKeys(
   prefix: Uint8Array,
 ): PrefixKeys {
   const [itself, below, beside] = [new KeyTable(), new KeyTable(), new KeyTable()];
+  const tables = { itself, below, beside };
   const tableOf = (key: Uint8Array): KeyTable | undefined => {
     // The record of an earlier bump has no key.
-    if (key.length === 0 || !equalBytes(key.subarray(0, prefix.length), prefix)) return undefined;
-    if (key.length === prefix.length) return itself;
-    return prefix.at(-1) === slash || key[prefix.length] === slash ? below : beside;
+    const place = key.length === 0 ? undefined : placeUnder(prefix, key);
+    return place && tables[place];
   };
   for (const [at, record] of withLaterHistory(file.entries('key'), history)) {
     const [key, revision] = [keyOf(record), parseEtcdRevisionKey(at)];

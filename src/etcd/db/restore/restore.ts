@@ -65,6 +65,8 @@ export type RestoreRequest = {
   readonly skipsHashCheck?: boolean;
   /** The revision grows by this much, and everything up to the new one counts as compacted. */
   readonly bump?: number;
+  /** The raft term that the member begins with; 1 by default. */
+  readonly term?: number;
   /** See `givenRootPassword`. Without it, root keeps the password that the snapshot has. */
   readonly rootPasswordFile?: string;
   readonly from?: FromBackup;
@@ -125,7 +127,7 @@ export async function restoreSnapshot(
       fill({ path, log, progress }, dir, identity, changes, signal),
     );
     const hasFormerIds = await hasMemberOf(path, identity);
-    await makeLog(dir, identity, metadata);
+    await makeLog(dir, identity, metadata, request.term ?? 1);
     await dir.noteOrigin({
       id: '',
       kind: from?.moved ? 'moved' : 'restored',
@@ -308,13 +310,14 @@ async function makeLog(
   dir: NewDataDir,
   { members }: Identity,
   metadata: Uint8Array,
+  term: number,
 ): Promise<void> {
   const wal = await Wal.create(dir.walPath, metadata, nodeDisk, {
     segmentBytes: limits.walFirstSegmentBytes,
   });
   try {
     const { entries, hardState } = initialLog(members);
-    await wal.append(entries, hardState, true);
+    await wal.append(entries, { ...hardState, term }, true);
     const confState = confStateOf(members);
     await wal.saveSnapshot({ index: entries.length, term: 1, confState });
   } finally {
