@@ -41,11 +41,14 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
   const isTried = members.every((member) => exitsWithoutData(member, nowMs));
   if (deletedClaims.some(({ kind }) => kind === 'recreated') && !isTried) return undefined;
   const restores = isReplica(cluster) ? [reseedRemedy(input, 'it')] : restoreSuggestions(input);
-  const steps = restores.length > 0 ? restores : [withoutBackupObject(input)];
+  const isDamaged = !isReplica(cluster) && members.some(({ damage, volume }) => damage && volume);
+  const steps = restores.length > 0 ? restores : [withoutBackupObject(input, isDamaged)];
   const retained = deletedClaims.filter((one) => one.kind === 'retained');
   if (retained.length === 0) {
     const way = isReplica(cluster) ? 'a new seed' : 'a restore';
-    const message = `no member has usable data, and only ${way} brings the cluster back`;
+    const message = isDamaged
+      ? 'no member can start on its data. A restore brings the cluster back, and a salvage of the damaged store may too (docs/damaged-data.md)'
+      : `no member has usable data, and only ${way} brings the cluster back`;
     return withRemedies({ reason: needsRestore, message }, ...steps);
   }
   const pairs = retained.map(({ claimName, volumeName }) => `${claimName} on ${volumeName}`);
@@ -77,11 +80,15 @@ function isWithoutData(member: MemberState, nowMs: number): boolean {
 }
 
 /** Stored backups outlive their EtcdBackups, and others may never have had one. */
-function withoutBackupObject({ cluster, settings: { advice } }: PlanInput): Suggestion {
+function withoutBackupObject(
+  { cluster, settings: { advice } }: PlanInput,
+  isDamaged: boolean,
+): Suggestion {
+  const without = isDamaged ? 'Only if a salvage fails too' : 'Without one';
   const last = cluster.status?.backup?.lastSuccessful;
   const field = `spec.restore, with replaces: "${cluster.status?.clusterID}"`;
   const action = last
     ? `The newest known backup is ${last.location || last.name}. Name its destination in ${field}`
-    : `The operator knows of no backup. Without one, delete the EtcdCluster and its volumes, and apply it again to start empty. If you have one, name it in ${field}`;
+    : `The operator knows of no backup. ${without}, delete the EtcdCluster and its volumes, and apply it again to start empty. If you have one, name it in ${field}`;
   return { action, command: advice.edit(cluster) };
 }

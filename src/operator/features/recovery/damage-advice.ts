@@ -51,6 +51,15 @@ export function lastCopyAdvice(input: PlanInput): Cause | undefined {
   return { ...trouble, remedies: remediesFor(trouble, ...steps) };
 }
 
+/** Adds the steps of a salvage to the loss of all data, if a member cannot start on a damaged store. */
+export function withSalvage(input: PlanInput, loss: Cause | undefined): Cause | undefined {
+  const { cluster, state } = input;
+  const [first, ...others] = state.members.filter(({ damage, volume }) => damage && volume);
+  if (!loss || !first || isReplica(cluster) || isInMemory(cluster)) return loss;
+  const steps = remediesFor(loss, ...salvageSteps(input, first, others));
+  return { ...loss, remedies: [...(loss.remedies ?? []), ...steps] };
+}
+
 /** A salvaged store differs from the others, so the quorum is then recovered from it alone. */
 function salvageSteps(
   input: PlanInput,

@@ -23,6 +23,7 @@ import { upgradeRemedy, withheldRecovery } from '../../core/unsupported-members.
 import { awaitQuorum } from '../../core/waits.ts';
 import type { Feature } from '../../feature.ts';
 import { disarm } from '../../member-client/member-actions.ts';
+import { withSalvage } from './damage-advice.ts';
 import { reportDamage } from './damage-report.ts';
 import { disarmAlarms } from './disarm-alarms.ts';
 import { unresponsiveMembers } from './lost-quorum.ts';
@@ -36,7 +37,7 @@ const report: Reporter = (input, _, soFar) => {
   const status = recoveryStatusOf(input, isoSeconds(input.nowMs));
   const { quorumLoss, dataLoss } = status ?? {};
   const before = input.cluster.status?.recovery;
-  const allLost = lossOfAllData(input);
+  const allLost = withSalvage(input, lossOfAllData(input));
   const advice = quorumLoss ? lossAdvice(input, quorumLoss) : (allLost ?? silenceAdvice(input));
   const conditions =
     advice === undefined

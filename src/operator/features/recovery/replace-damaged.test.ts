@@ -350,6 +350,20 @@ test('the only member stays ready, and the status has the steps of a salvage', (
   assert.deepEqual(commandsOf(stopped)?.filter((line) => /salvaged/.test(line)).length, 2);
 });
 
+test('the only member that cannot start on its damaged store gets those steps too', () => {
+  const crashing = { ...unreadable, pod: { ...unreadable.pod, restartCount: 5 } } as MemberOptions;
+  const story = new Story({ size: 1 });
+  story.see(one, []);
+  const result = story.see({ 'main-0': crashing }, []);
+  const { reason, message = '' } = conditionIn(result.status, 'QuorumLost') ?? {};
+  assert.equal(reason, 'NeedsRestore');
+  assert.match(
+    message,
+    /a salvage of the damaged store may too.*Only if a salvage fails too, delete/,
+  );
+  assert.match(commandsOf(result)?.join('\n') ?? '', /rebuild-derived data --skip-damaged/);
+});
+
 test('the only member is not restarted for an update while it is damaged', () => {
   const outdated = { 'main-0': { workload: { isRestartAsked: true } } };
   assert.equal(doing(new Story({ size: 1 }).see(outdated, [])), 'ensure-member main-0');
