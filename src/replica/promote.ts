@@ -11,7 +11,14 @@ import type { ReplicaRecord } from '../proto/generated/replicapb.ts';
 import { sumOfIds } from '../proto/ids.ts';
 import { catchUp, isChecked, requireNotStopped, requireSameHash } from './check.ts';
 import { LeaseCopy } from './leases.ts';
-import { failAtSource, Refusal, reachSource, type Sides, withHint } from './sides.ts';
+import {
+  failAtSource,
+  isRefusedBySource,
+  Refusal,
+  reachSource,
+  type Sides,
+  withHint,
+} from './sides.ts';
 import {
   type FoundWrites,
   findWrites,
@@ -165,7 +172,8 @@ function hasChanged(error: unknown): boolean {
 
 /**
  * Throws a Refusal if the source answers within two seconds, and has changes that the replica lacks
- * and that do not prove to be expiries by `readMs` from now.
+ * and that do not prove to be expiries by `readMs` from now. A source that refuses the credentials
+ * answers too. That also stops a follower, so the replica is likely to be behind just then.
  */
 export async function requireNoLoss(sides: Sides, readMs = readMsDefault): Promise<void> {
   const { replica, clock, stop, say } = sides;
@@ -184,7 +192,7 @@ export async function requireNoLoss(sides: Sides, readMs = readMsDefault): Promi
     return { revision: sourceRevision, writes: [], isUnknown: true };
   };
   const found = await Promise.race([
-    findWrites(looking, revision, 1, (seen) => (sourceRevision = seen)).catch(withHint),
+    findWrites(looking, revision, 1, (seen) => (sourceRevision = seen)).catch(unlessAlive),
     giveUp(),
   ]).finally(() => over.abort());
   if (typeof found === 'string') return say(`going on without the source: ${found}`);
@@ -195,6 +203,12 @@ export async function requireNoLoss(sides: Sides, readMs = readMsDefault): Promi
       : `${plural(sourceRevision - revision, 'revision')} that the replica lacks, which it has ` +
         'compacted or not sent in time';
   throw new Refusal('SourceAhead', `the source answers, and has ${lacking}`);
+}
+
+function unlessAlive(error: Error): string {
+  if (!isRefusedBySource(error)) return withHint(error);
+  const what = 'the source answers, and may have writes that the replica lacks';
+  throw new Refusal('SourceAhead', `${what}, but it refuses the credentials (${withHint(error)})`);
 }
 
 export async function promoteForced({ replica, clock }: Omit<Sides, 'source'>): Promise<void> {

@@ -140,6 +140,16 @@ test('a forced promotion gives up writes that the source shows only with a flag'
   assert.match((await replicaStatus(sites)).problems.join(), /before or after the promotion/);
 });
 
+test('a forced promotion is refused if the source refuses the password', { skip }, async (t) => {
+  const source = await startSource(t, { kind: 'etcd', without });
+  const sites = { source, replica: await startReplica(t, source) };
+  await changePassword(source);
+  const { stderr } = await runReplica(sites, 'promote', '--force');
+  assert.match(stderr, /the source answers, .* refuses the credentials .* --accept-loss/);
+  const forced = await runReplica(sites, 'promote', '--force', '--accept-loss');
+  assert.match(outputOf(forced), /promoted by force/);
+});
+
 test('a forced promotion is refused if the source has compacted what the replica lacks', {
   skip,
 }, async (t) => {
@@ -177,7 +187,7 @@ test('without its source, each command says what it does not know', { skip }, as
   assert.match(planned.stderr, /Nothing was promoted\. Only if the source is lost, add --force/);
 });
 
-for (const state of ['has only lost leases', 'is silent', 'refuses the password'] as const) {
+for (const state of ['has only lost leases', 'is silent'] as const) {
   test(`a forced promotion goes on if the source ${state}`, { skip }, async (t) => {
     const source = await startSource(t, { kind: 'etcd' });
     await putLeased(source, 'session', 7n, 3_600);
@@ -185,7 +195,6 @@ for (const state of ['has only lost leases', 'is silent', 'refuses the password'
     await source.client().ask(LeaseRevoke, { ID: 7n });
     if (state !== 'has only lost leases') await source.client().put('unseen', '');
     if (state === 'is silent') source.link.fault = 'silent';
-    if (state === 'refuses the password') await changePassword(source);
 
     const forced = await runReplica(sites, 'promote', '--force');
 
