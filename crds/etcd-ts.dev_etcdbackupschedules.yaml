@@ -328,7 +328,8 @@ spec:
                           minimum: 0
                         keepWithin:
                           type: string
-                          description: Keep backups younger than this, such as 30d or 12h.
+                          description: Keep backups younger than this, such as 30d or 12h. With a continuous backup, also keep
+                            the last one before, so that every moment of this time can be restored.
                           pattern: ^[0-9]{1,6}[mhdw]$
                       x-kubernetes-validations:
                         - rule: has(self.keep) || has(self.keepWithin)

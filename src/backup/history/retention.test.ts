@@ -38,6 +38,26 @@ test('backups outside both the count and the age limit are removed', () => {
   assert.equal(gone(four, { keep: 9 }), '');
 });
 
+test('with a stream, the last intact backup before the window stays, and the changes after it', () => {
+  const streamed = (to: number) => ({
+    series: [
+      series(
+        [8, to],
+        [
+          [1, 1],
+          [2, 2],
+          [3, 3],
+          [4, 4],
+        ],
+      ),
+    ],
+  });
+  const within = { keepWithinMs: 5_400_000 };
+  assert.equal(gone(backups('saved', 'saved', 'saved', 'saved'), within, streamed(12)), 'b1 s8.1');
+  assert.equal(gone(backups('saved', 'damaged', 'saved', 'saved'), within, streamed(12)), 'b2');
+  assert.equal(gone(backups('saved', 'saved', 'saved', 'saved'), within), 'b1 b2');
+});
+
 test('backups of members that differ do not displace the last one before them', () => {
   const differing = [2, 3, 4].map((at) => backup(at, 8 + at, { comparison: 'different' }));
   assert.equal(gone([backup(1, 9), ...differing], { keep: 2 }), 'b2');

@@ -12,11 +12,15 @@ import type { Catalog } from './catalog.ts';
 import { storedChunks } from './fetch.ts';
 import { type History, isContained } from './histories.ts';
 import { adoptOlder } from './identify.ts';
-import { currentAmong } from './lines.ts';
+import { currentAmong, lastStoredMs } from './lines.ts';
 
 export const keepFlags: readonly Flag[] = [
   { name: 'keep', type: 'integer', about: 'Number of newest intact backups to keep' },
-  { name: 'keep-within', type: 'text', about: 'Keep backups younger than this: 30d, 12h' },
+  {
+    name: 'keep-within',
+    type: 'text',
+    about: 'Keep all that restores this last span of time: 30d, 12h',
+  },
 ];
 
 export type Keep = { readonly keep: number; readonly keepWithinMs: number };
@@ -98,8 +102,12 @@ export function prunable(all: readonly History[], rules: KeepRules): Removal {
     const proved = isNeeded ? intact.findLast(({ metadata }) => metadata.verifiedAt) : undefined;
     // Backups of members that differ may be damaged, and must not displace the last one before.
     const undisputed = intact.findLast(({ metadata }) => metadata.comparison !== 'different');
+    // The first moments of the window are restored from the last backup before it, and changes.
+    const isInWindow = isCurrent || lastStoredMs(history) >= rules.nowMs - rules.keepWithinMs;
+    const hasMoments = rules.keepWithinMs > 0 && history.series.length > 0 && isInWindow;
+    const windowBase = hasMoments ? intact.findLast((backup) => !isYoung(backup)) : undefined;
     const kept = history.backups.filter((backup) => {
-      if (isNeeded && backup === undisputed) return true;
+      if (backup === windowBase || (isNeeded && backup === undisputed)) return true;
       const isCounted = intact.includes(backup) && intact.indexOf(backup) >= intact.length - count;
       // Without an intact backup, a damaged one is all that can still be salvaged.
       const isLast = isNeeded && intact.length === 0 && backup === history.backups.at(-1);

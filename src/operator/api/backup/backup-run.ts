@@ -23,10 +23,13 @@ const retention = withRules(
       'newest intact and newest verified backup are always kept, as are those of other clusters.',
     {
       keep: integer('Number of newest intact backups to keep.', { minimum: 0 }, 32).optional(),
-      keepWithin: text('Keep backups younger than this, such as 30d or 12h.', {
-        pattern: /^[0-9]{1,6}[mhdw]$/,
-        expected: 'an age such as 30d or 12h',
-      }).optional(),
+      keepWithin: text(
+        'Keep backups younger than this, such as 30d or 12h. With a continuous backup, also keep the last one before, so that every moment of this time can be restored.',
+        {
+          pattern: /^[0-9]{1,6}[mhdw]$/,
+          expected: 'an age such as 30d or 12h',
+        },
+      ).optional(),
     },
   ),
   {
