@@ -4,7 +4,7 @@ import { backup } from '../../../test/support/storage/backup-place.ts';
 import type { HistoryRecord } from '../destination/record.ts';
 import type { Work } from '../work/work.ts';
 import { groupIntoHistories } from './histories.ts';
-import { select, type Wanted } from './select.ts';
+import { type Choosing, select, type Wanted } from './select.ts';
 
 const work = {
   store: { location: 'backups/' },
@@ -14,7 +14,7 @@ const work = {
 const [first, second, third] = ['0001aaaa', '0002bbbb', '0003cccc'] as const;
 
 /** Each history is a new cluster's, restored from the end of the one before. */
-function choose(ends: readonly number[], wanted: Wanted) {
+function choose(ends: readonly number[], wanted: Wanted, more: Partial<Choosing> = {}) {
   const ids = [first, second, third].slice(0, ends.length);
   const records = ids.map((id, at): HistoryRecord => {
     const before = ids.slice(0, at).map((earlier, n) => [earlier, ends[n] ?? 0] as const);
@@ -34,7 +34,11 @@ function choose(ends: readonly number[], wanted: Wanted) {
     backup(ends[at] ?? 0, at, { history, clusterId }),
   );
   const histories = groupIntoHistories({ records, backups, series: [] }, []);
-  return select(work, { histories, nextNumber: 4, orphans: [], leftovers: [] }, wanted);
+  return select(
+    { ...work, ...more },
+    { histories, nextNumber: 4, orphans: [], leftovers: [] },
+    wanted,
+  );
 }
 
 const latest = { kind: 'latest' } as const;
@@ -72,3 +76,16 @@ for (const [when, ends, wanted] of [
     assert.deepEqual([later, warnings.filter((one) => one.includes('is later'))], [undefined, []]);
   });
 }
+
+test('a refusal for a rewind or an export offers flags, and no restore of the whole cluster', async () => {
+  const wanted: Wanted = { point: { kind: 'revision', revision: 10 } };
+  const offered = (text: RegExp) => ({ message: text });
+  await assert.rejects(
+    choose([10, 20], wanted),
+    offered(/\n {4}etcd-ts backup restore backups\/ --history/),
+  );
+  await assert.rejects(
+    choose([10, 20], wanted, { choiceText: (flags) => flags }),
+    offered(/\n {4}--history=0002bbbb --to-revision=10$/m),
+  );
+});

@@ -47,8 +47,13 @@ export type Choice = {
   readonly later?: History;
 };
 
+export type Choosing = Work & {
+  /** How a refusal offers the flags of one choice. By default it offers a whole restore. */
+  readonly choiceText?: (flags: string) => string;
+};
+
 type Scope = {
-  readonly work: Work;
+  readonly work: Choosing;
   /** With a named backup, no history here has any other. */
   readonly all: readonly History[];
   /** Those that the request allows. */
@@ -93,7 +98,7 @@ type Candidate = { readonly lines: string; readonly choice: RestoreChoice };
 /** A refusal or warning names this many of the newest candidates; `list` has all. */
 const shownMax = 5;
 
-export async function select(work: Work, catalog: Catalog, wanted: Wanted): Promise<Choice> {
+export async function select(work: Choosing, catalog: Catalog, wanted: Wanted): Promise<Choice> {
   const warnings =
     wanted.name === undefined ? catalog.orphans.slice(-shownMax).map(orphanText) : [];
   let choice: Choice;
@@ -187,12 +192,17 @@ function scopeOf(work: Work, catalog: Catalog, wanted: Wanted): Scope {
   return scope;
 }
 
-/** The newest data is the end of a line. Revisions and times are ambiguous across clusters. */
+/**
+ * The newest data is the end of a line. Revisions are ambiguous across clusters. So are times,
+ * unless each cluster was restored from the one before: `atTime` then asks only if two cover it.
+ */
 function assertOneCluster(scope: Scope, wanted: Wanted): void {
   const { point, isUnattended } = wanted;
   const fitting = wantsNewest(wanted) ? scope.current : scope.allowed;
   const ids = [...new Set(fitting.map((one) => one.clusterId))];
   if (ids.length <= 1 || (point.kind === 'snapshot' && !isUnattended)) return;
+  const leadsTo = (last: History) => fitting.every(({ id }) => sharedWith(scope.all, last, id) > 0);
+  if (point.kind === 'time' && scope.current.length === 1 && scope.current.every(leadsTo)) return;
   const why = 'there are backups of several clusters';
   const message =
     `${why}: say --cluster-id, one of ${ids.join(', ')}; ` +
@@ -307,8 +317,12 @@ async function atTime(scope: Scope, atMs: number): Promise<Choice> {
   const [only, ...others] = found.values();
   if (only === undefined) throw new Error(unknownTimeMessage(allowed, atMs));
   if (others.length === 0) return reach(scope, only.history, only.revision);
+  const isOneCluster = others.every(({ history }) => history.clusterId === only.history.clusterId);
+  const why = isOneCluster
+    ? 'the stream was interrupted then, or its clock was wrong'
+    : 'the backups of several clusters cover it';
   throw ambiguous(
-    `${time} fits several revisions: the stream was interrupted then, or its clock was wrong`,
+    `${time} fits several revisions: ${why}`,
     [only, ...others].map((one) => candidate(scope, one.history, `--to-revision=${one.revision}`)),
   );
 }
@@ -360,8 +374,9 @@ function candidate(
   };
 }
 
-function command({ store }: Work, { id }: History, flag: string): string {
-  return `etcd-ts backup restore ${inShell(store.location)} --history=${id} ${flag}`.trimEnd();
+function command({ store, choiceText }: Choosing, { id }: History, flag: string): string {
+  const flags = `--history=${id} ${flag}`.trimEnd();
+  return choiceText?.(flags) ?? `etcd-ts backup restore ${inShell(store.location)} ${flags}`;
 }
 
 function pointFlag(point: Point): string {

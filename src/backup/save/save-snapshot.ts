@@ -1,7 +1,9 @@
 /** Makes one backup: finds a member and its history, and stores its snapshot with metadata. */
+
 import { createHash } from 'node:crypto';
 import type { Connection } from '../../client/connection.ts';
 import { exitCodes, Failure } from '../../command-support/failure.ts';
+import { formatId } from '../../proto/ids.ts';
 import { type Backup, snapshotFile } from '../destination/backups.ts';
 import { Claim, removeLeftovers } from '../destination/claim.ts';
 import {
@@ -120,7 +122,7 @@ async function openOn(
     const again = await probeMember(source, connection).catch(() => undefined);
     const isSame =
       again?.clusterId === seen.clusterId &&
-      again.origins[0]?.id === seen.origins[0]?.id &&
+      ownOrigin(again) === ownOrigin(seen) &&
       again.revision >= snapshot.figures.revision &&
       judge([seen.mark], seen.revision, again) !== 'other';
     const others = catalog.histories.filter(({ id }) => id !== history.id);
@@ -235,4 +237,9 @@ async function takeName(work: Work, revision: number, request: string) {
     if (tried === triesMax) throw new Error(`${store.location}${name} exists`);
     await clock.after(1_000, stop);
   }
+}
+
+/** Undefined for Go etcd, whose probe has only the origins of other members. */
+function ownOrigin({ mark, memberId }: MemberProbe): string | undefined {
+  return mark.origins[formatId(memberId)];
 }

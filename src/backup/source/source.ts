@@ -33,7 +33,7 @@ export type MemberProbe = {
   readonly mark: Mark;
   /** The raft index minus the revision is at most this, and at least `mark.indexAhead`. */
   readonly indexAheadMost: number;
-  /** The origin of each member that reported one, beginning with this member's. */
+  /** The origin of each member that reported one, beginning with this member's if it has one. */
   readonly origins: readonly OriginResponse[];
   /** This member has an origin, and another one did not answer. */
   readonly lacksOrigins: boolean;
@@ -130,8 +130,9 @@ export async function probeMember(
   // An answer's revision and indexes are not of one moment, so two answers bound the difference.
   const [before, after] = [await status(), await status()];
   const { clusterId = 0n, revision = 0 } = after.header ?? {};
+  // Go etcd has no origin, but the other members of a mixed cluster tell its history.
   const asked = others
-    .filter((one) => own !== undefined && one.status !== undefined && one.id !== memberId)
+    .filter((one) => one.status !== undefined && one.id !== memberId)
     .map(({ endpoint }) =>
       askOnce(source, endpoint, (other) => originAt(other, Date.now() + otherMemberMs)),
     );

@@ -1,4 +1,4 @@
-/** The first backup of a restored cluster, while the only member with its source is down. */
+/** Which history a backup joins, when not every member can tell where the data came from. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { currentOf } from '../../../src/backup/history/lines.ts';
@@ -95,3 +95,47 @@ test('no backup waits for another member, for Go etcd, or in a new destination',
     assert.ok((await save(site)) < 10_000);
   });
 });
+
+test('backups from Go etcd and from etcd-ts in one cluster have one history', () =>
+  inSite(async (site) => {
+    const { members, world } = site;
+    const write = () => members.line.write([{ key: 'a', value: '1', lease: 0n }], world.nowMs);
+    members.all = members.all.map((one, at) => (at === 2 ? one : { ...one, origin: undefined }));
+    // No hash can be compared across the compaction.
+    write();
+    await save(site);
+    write();
+    write();
+    members.line.compact(members.line.data.revision, true);
+    stop(site, 1);
+    await save(site);
+    const histories = await historiesIn(site);
+    assert.deepEqual(
+      histories.map(({ backups }) => backups.map(({ metadata }) => metadata.member)),
+      [['m1', 'm2']],
+    );
+  }));
+
+test('a time that only the restored cluster covers needs no choice of a cluster', () =>
+  inSite(async (site) => {
+    const { members, world } = site;
+    members.line.write([{ key: 'a', value: '1', lease: 0n }], world.nowMs);
+    await save(site);
+    const restored = await site.restore({ point: { kind: 'latest' } }, 1_000);
+    if (restored instanceof Error) throw restored;
+    const { choice, data } = restored;
+    const origin = { ...noOrigin, source: choice.history.id, revision: choice.revision };
+    site.begin({ clusterId: 2n, began: 'restored', data, states: new Map() }, origin);
+    for (const atMs of [20_000, 40_000]) {
+      const change = { key: 'a', value: `${atMs}`, lease: 0n };
+      void world.sleep(atMs).then(() => members.line.write([change], world.nowMs));
+    }
+    const atMs = site.wallMs(world.nowMs + 30_000);
+    await stream(site);
+    const again = await site.restore({ point: { kind: 'time', atMs } }, 0);
+    if (again instanceof Error) throw again;
+    assert.deepEqual(
+      [again.choice.history.clusterId, again.choice.revision],
+      ['2', data.revision + 1],
+    );
+  }));
