@@ -8,6 +8,7 @@ import { options } from '../command-support/session/options.ts';
 import { runCommand } from '../command-support/session/run-command.ts';
 import { processInput } from '../command-support/terminal/input.ts';
 import { processOutput } from '../command-support/terminal/output.ts';
+import { rawArguments } from '../command-support/terminal/raw-arguments.ts';
 import { giveUp } from './give-up.ts';
 import { exportKeys } from './keys/export.ts';
 import { importKeys } from './keys/import.ts';
@@ -51,5 +52,7 @@ export async function runBackup(
     input: processInput,
     userAgent: ownUserAgent,
   };
-  return await runCommand(() => Promise.resolve(readCommandLine(root, argv)), surroundings);
+  // A prefix may have any bytes.
+  const read = () => Promise.resolve(readCommandLine(root, rawArguments(argv)));
+  return await runCommand(read, surroundings);
 }

@@ -1,4 +1,5 @@
 /** The keys under a prefix at a point in the backups, joined from a snapshot and its changes. */
+
 import { readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { latin1Text } from '../../base/bytes.ts';
@@ -18,6 +19,7 @@ import type { Wanted } from '../history/select.ts';
 import { type Chosen, restoreWanted } from '../restore/restore.ts';
 import { wantedFlags, wantedOf } from '../restore/wanted-flags.ts';
 import { backupNameIn, locationOf } from '../work/location.ts';
+import type { Neighbours } from '../work/neighbours.ts';
 import type { Work } from '../work/work.ts';
 import { type KeyPage, pageBytes } from './key-pages.ts';
 
@@ -64,13 +66,14 @@ export async function backupPages(
   work: Work,
   wanted: Wanted,
   prefix: Uint8Array,
+  neighbours?: Neighbours,
 ): Promise<BackupPages> {
   // A restore's remarks are about its data directory and its users.
   const { choice, plan, made } = await restoreWanted(
-    { ...work, say: () => {} },
+    { ...work, say: () => {}, choiceText: (flags) => flags },
     await readCatalog(work.store),
     wanted,
-    (path, history, chosen) => spool(work, prefix, { path, history, chosen }),
+    (path, history, chosen) => spool(work, prefix, { path, history, chosen, neighbours }),
   );
   for (const warning of choice.warnings) work.say(`Warning: ${warning}`);
   const { backup, files, toRevision } = plan;
@@ -98,6 +101,7 @@ type Fetched = {
   readonly path: string;
   readonly history: LaterHistory | undefined;
   readonly chosen: Chosen;
+  readonly neighbours: Neighbours | undefined;
 };
 
 async function spool(work: Work, prefix: Uint8Array, fetched: Fetched): Promise<Spool> {
@@ -105,6 +109,7 @@ async function spool(work: Work, prefix: Uint8Array, fetched: Fetched): Promise<
   const { revision, history: source } = chosen.choice;
   return await withBbolt(path, async (snapshot) => {
     const keys = findPrefixKeys(snapshot, history, prefix);
+    if (keys.hasNeighbours) fetched.neighbours?.found();
     const moved = { keys, fromClusterId: source.clusterId };
     const from = { historyId: source.id, revision, history, moved };
     const restored = new RestoredBuckets(snapshot, { bump: 0, from });

@@ -1,6 +1,8 @@
 /** Which keys of a file an import takes, under which names, and whether it may delete others. */
+import { slash } from '../../base/key-prefix.ts';
 import { quoted } from '../../base/text/go-text.ts';
 import { plural } from '../../base/text/plural.ts';
+import { Neighbours } from '../work/neighbours.ts';
 import type { KeyToImport } from './keys-file.ts';
 
 export type Prefixes = {
@@ -9,11 +11,15 @@ export type Prefixes = {
   /** `--prefix` and `--to-prefix`; undefined if not given. */
   readonly from: Uint8Array | undefined;
   readonly to: Uint8Array | undefined;
+  readonly withNeighbours?: boolean | undefined;
 };
 
 export class ChosenKeys {
   /** The prefix in the cluster. */
   readonly to: Uint8Array;
+  /** It has seen the chosen keys. A caller that deletes shows it those of the cluster too. */
+  readonly neighboursInCluster: Neighbours;
+  readonly #neighboursInFile: Neighbours;
   readonly #from: Uint8Array;
   readonly #exported: Uint8Array;
   readonly #isFiltered: boolean;
@@ -22,11 +28,13 @@ export class ChosenKeys {
   #leftOut = 0;
   #firstLeftOut = '';
 
-  constructor({ exported, from, to }: Prefixes) {
+  constructor({ exported, from, to, withNeighbours = false }: Prefixes) {
     this.#exported = exported;
     this.#from = from ?? exported;
     this.#isFiltered = from !== undefined;
     this.to = to ?? this.#from;
+    this.#neighboursInFile = new Neighbours(this.#from, withNeighbours);
+    this.neighboursInCluster = new Neighbours(this.to, withNeighbours);
   }
 
   /** Yields the keys under the prefix, with their names in the cluster. */
@@ -41,6 +49,8 @@ export class ChosenKeys {
       if (key.length === 0) {
         throw new Error(`line ${one.line}: the key would be empty without its prefix`);
       }
+      this.#neighboursInFile.note(one.key);
+      this.neighboursInCluster.note(key);
       this.#taken += 1;
       yield { ...one, key };
     }
@@ -96,8 +106,6 @@ export class ChosenKeys {
     this.#leftOut += 1;
   }
 }
-
-const slash = '/'.charCodeAt(0);
 
 function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
   return Buffer.compare(bytes.subarray(0, prefix.length), prefix) === 0;

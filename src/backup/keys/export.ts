@@ -5,10 +5,11 @@ import type { Call, Command } from '../../command-support/session/command.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { identityFlags, recipientFlags } from '../destination/encryption.ts';
 import { mayLackKey, unencryptedFlag } from '../destination/unencrypted.ts';
+import { Neighbours, neighboursFlag } from '../work/neighbours.ts';
 import { doWork } from '../work/work.ts';
 import { backupPages, backupPointOf, fromFlags } from './backup-pages.ts';
 import { exportOutput, refuseEncryptedPlace, refusePlainAge } from './export-output.ts';
-import { exportLines, livePages } from './key-pages.ts';
+import { exportLines, type KeyPage, livePages } from './key-pages.ts';
 import { pathArgument, pathText } from './path-argument.ts';
 
 export const exportKeys: Command = {
@@ -28,6 +29,7 @@ With --from, the keys come from backups instead of a cluster. That needs space b
   etcd-ts backup export --prefix=/tenants/a/ --from=/backups/main/ --latest a.jsonl`,
   flags: [
     { name: 'prefix', type: 'text', about: 'Export only keys with this prefix' },
+    neighboursFlag,
     {
       name: 'rev',
       type: 'integer',
@@ -63,14 +65,19 @@ async function runExport(call: Call): Promise<void> {
     }
     if (mayLackKey(call, encryption)) await refuseEncryptedPlace(path);
     const prefix = bytesOf(flags.text('prefix'));
-    const pages =
-      point === undefined
-        ? livePages(await session.connect(), prefix, flags.number('rev'))
-        : (await backupPages({ ...work, ...point }, point.wanted, prefix)).pages;
+    // Standard output cannot take a key back, so neighbours are looked for before the first one.
+    const neighbours = new Neighbours(prefix, flags.isOn(neighboursFlag.name));
+    let pages: AsyncIterable<KeyPage>;
+    if (point === undefined) {
+      const connection = await session.connect();
+      await neighbours.noteCluster(connection, flags.number('rev'));
+      pages = livePages(connection, prefix, flags.number('rev'));
+    } else ({ pages } = await backupPages({ ...work, ...point }, point.wanted, prefix, neighbours));
     let [keys, revision] = [0, 0];
     progress.begin('exporting', undefined, 'entries');
     const lines = exportLines(pages, ({ header, kvs }) => {
       stop.throwIfAborted();
+      for (const { key } of kvs) neighbours.note(key);
       [keys, revision] = [keys + kvs.length, header.revision];
       progress.advance(kvs.length);
     });

@@ -5,6 +5,7 @@ import { badArguments } from '../../command-support/failure.ts';
 import type { Call, Command } from '../../command-support/session/command.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { encryptionOf, identityFlags } from '../destination/encryption.ts';
+import { neighboursFlag } from '../work/neighbours.ts';
 import { runUntilStopped } from '../work/run-until-stopped.ts';
 import { ChosenKeys } from './chosen-keys.ts';
 import { type ImportInput, importInput } from './import-input.ts';
@@ -29,6 +30,7 @@ For keys that clients watch, "restore --key-prefix" moves them and "rewind" take
   flags: [
     { name: 'prefix', type: 'text', about: 'Import only keys with this prefix' },
     { name: 'to-prefix', type: 'text', about: 'Replace the prefix with this one' },
+    neighboursFlag,
     {
       name: 'overwrite',
       type: 'bool',
@@ -76,7 +78,8 @@ async function importFrom(
   const [from, to] = ['prefix', 'to-prefix'].map((name) =>
     flags.isGiven(name) ? bytesOf(flags.text(name)) : undefined,
   );
-  const chosen = new ChosenKeys({ exported: header.prefix, from, to });
+  const withNeighbours = flags.isOn(neighboursFlag.name);
+  const chosen = new ChosenKeys({ exported: header.prefix, from, to, withNeighbours });
   const keys = async function* (what: string): AsyncGenerator<KeyToImport> {
     progress.begin(what, undefined, 'entries');
     for await (const one of (await readKeys(input.read())).keys) {
@@ -87,7 +90,8 @@ async function importFrom(
   };
   const leaseTtlSeconds = Math.ceil(flags.number('lease-ttl') / 1_000);
   const settings = { operationsMax, leaseTtlSeconds, stop };
-  const imported = new ImportedKeys(await session.connect(), settings);
+  const connection = await session.connect();
+  const imported = new ImportedKeys(connection, settings);
   const plan = await imported.compare(chosen.of(keys('comparing')));
   const others = flags.isOn('delete-others') ? await imported.countOthers(chosen.to) : 0;
   const { created, changed, same, leased, leftOut, firstChanged, firstLeftOut } = plan;
@@ -101,6 +105,7 @@ async function importFrom(
     );
   }
   chosen.assertMayDelete(others);
+  if (others > 0) await chosen.neighboursInCluster.noteCluster(connection, 0);
   if (created + changed > 0 && imported.revision < header.revision) {
     session.output.complaint(lowerRevisionWarning(imported.revision, header.revision));
   }

@@ -2,6 +2,7 @@
  * Gives the keys under a prefix their old values, as new revisions. `etcd-ts backup rewind` and the
  * kubectl plugin both call `rewindPrefix`.
  */
+
 import { systemClock } from '../../base/clock.ts';
 import { quoted } from '../../base/text/go-text.ts';
 import { inShell } from '../../base/text/in-shell.ts';
@@ -10,6 +11,7 @@ import { CallError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
 import { Code } from '../../proto/errors.ts';
+import { neighboursFlag } from '../work/neighbours.ts';
 import { ChosenKeys } from './chosen-keys.ts';
 import type { ImportInput } from './import-input.ts';
 import { batchesOf, operationsMaxDefault, writeIfUnchanged } from './key-batches.ts';
@@ -25,6 +27,7 @@ export type Rewind = {
   readonly connection: Connection;
   /** Empty for the whole store. Undefined takes the export's prefix, unless that is empty. */
   readonly prefix: Uint8Array | undefined;
+  readonly withNeighbours?: boolean;
   readonly old: OldState;
   /** A local path. Undefined makes a dry run, which checks everything and writes nothing. */
   readonly undoPath: string | undefined;
@@ -67,7 +70,7 @@ export async function rewindPrefix(work: KeysWork, rewind: Rewind): Promise<void
 
 async function compare(work: KeysWork, rewind: Rewind, old: ImportInput): Promise<Compared> {
   const { header: oldHeader } = await readKeys(old.read());
-  const chosen = chosenKeys(oldHeader, rewind.prefix);
+  const chosen = chosenKeys(oldHeader, rewind);
   const oldKeys = async function* (doing: string): AsyncGenerator<KeyToImport> {
     work.progress.begin(doing, undefined, 'entries');
     for await (const one of chosen.of((await readKeys(old.read())).keys)) {
@@ -82,7 +85,10 @@ async function compare(work: KeysWork, rewind: Rewind, old: ImportInput): Promis
   const present = await copyOfPages(work, livePages(rewind.connection, chosen.to, 0), (page) => {
     quietAtMs ||= systemClock.monotonicMs() + (rewind.quietMs ?? quietMsDefault);
     header = page.header;
-    for (const kv of page.kvs) plan.notePresent(kv);
+    for (const kv of page.kvs) {
+      chosen.neighboursInCluster.note(kv.key);
+      plan.notePresent(kv);
+    }
   });
   const other =
     oldHeader.clusterId === header.clusterId ? '' : ` of cluster ${oldHeader.clusterId}`;
@@ -107,11 +113,14 @@ async function compare(work: KeysWork, rewind: Rewind, old: ImportInput): Promis
 }
 
 /** A key that the file lacks is deleted, so the file must have been made of the whole prefix. */
-function chosenKeys({ prefix: exported }: KeysHeader, prefix: Uint8Array | undefined): ChosenKeys {
+function chosenKeys(
+  { prefix: exported }: KeysHeader,
+  { prefix, withNeighbours }: Rewind,
+): ChosenKeys {
   if (prefix === undefined && exported.length === 0) {
     throw badArguments('the file has the whole store: give --prefix, or --all');
   }
-  const chosen = new ChosenKeys({ exported, from: prefix, to: undefined });
+  const chosen = new ChosenKeys({ exported, from: prefix, to: undefined, withNeighbours });
   if (chosen.isCovered) return chosen;
   throw new Error(`the file covers only ${quoted(exported)}, not ${nameOf({ prefix: chosen.to })}`);
 }
@@ -205,7 +214,9 @@ function disturbed(change: string): Error {
   );
 }
 
-function sayHowToUndo({ say }: KeysWork, { undoCommand }: Rewind, undo: UndoFile): void {
+function sayHowToUndo({ say }: KeysWork, rewind: Rewind, undo: UndoFile): void {
+  const undoCommand =
+    rewind.undoCommand + (rewind.withNeighbours ? ` --${neighboursFlag.name}` : '');
   const command = (path: string): string => {
     const next = path.replace(/(\.jsonl)?(\.age)?$/, '.undone$&');
     return `${undoCommand} --file=${inShell(path)} --undo-file=${inShell(next)}`;

@@ -7,6 +7,7 @@ import { confirm } from '../../command-support/terminal/confirm.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { identityFlags, recipientFlags } from '../destination/encryption.ts';
 import { mayLackKey, unencryptedFlag } from '../destination/unencrypted.ts';
+import { neighboursFlag } from '../work/neighbours.ts';
 import { doWork } from '../work/work.ts';
 import { backupPointOf, fromFlags } from './backup-pages.ts';
 import { operationsMaxFlag, operationsMaxOf } from './key-batches.ts';
@@ -28,6 +29,7 @@ stop the prefix's clients first. Keys with a lease are skipped. After an interru
 command finishes it. "rewind --file=undo.jsonl" undoes it.`,
   flags: [
     { name: 'prefix', type: 'text', about: "Rewind keys with this prefix (default: the file's)" },
+    neighboursFlag,
     { name: 'all', type: 'bool', about: 'Rewind the whole store' },
     { name: 'file', type: 'text', about: 'Read the keys from this export: a file, a URL or -' },
     ...fromFlags,
@@ -68,6 +70,7 @@ async function runRewind(call: Call): Promise<void> {
     await rewindPrefix(work, {
       connection,
       prefix: flags.isOn('all') || flags.isGiven('prefix') ? prefix : undefined,
+      withNeighbours: flags.isOn(neighboursFlag.name),
       old: oldState(),
       undoPath: flags.isOn('dry-run') ? undefined : flags.text('undo-file'),
       isUnencrypted: !mayLackKey(call, work.encryption),

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { backup, hour, series } from '../../../test/support/storage/backup-place.ts';
 import { exactRevisionLimit, revisionAt, revisionBump } from '../../base/revision-bump.ts';
 import { groupIntoHistories } from '../history/histories.ts';
-import { bumpFor } from './bump.ts';
+import { bumpFor, termFor } from './bump.ts';
 
 const noon = Date.parse(hour(12));
 type Saved = readonly [revision: number, atMs: number];
@@ -105,4 +105,15 @@ test('near the limit time stops counting, and a revision past it is still bumped
   assert.equal(past.at, 2e14 + revisionBump);
   assert.match(past.warning, /more than 14 digits/);
   assert.ok(start([[2e14, noon]], 7, noon).at < exactRevisionLimit);
+});
+
+test('the term is above every stored one, and rises with a bump that counts time', () => {
+  const mark = { revision: 7, term: 5_000, indexAhead: 0, origins: {} };
+  const all = groupIntoHistories(
+    { records: [], backups: [backup(7, 0, { mark })], series: [] },
+    [],
+  );
+  assert.equal(termFor(all, 7), 6_000);
+  assert.equal(termFor(all, revisionAt(noon + 60_000)) - termFor(all, revisionAt(noon)), 6);
+  assert.ok(termFor(all, exactRevisionLimit) < 2 ** 31);
 });

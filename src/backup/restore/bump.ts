@@ -1,4 +1,5 @@
 /** Decides the revision at which a restored cluster begins. No I/O. */
+
 import {
   exactRevisionLimit,
   revisionAt,
@@ -7,6 +8,7 @@ import {
 } from '../../base/revision-bump.ts';
 import { endOf, hasBegun } from '../destination/series.ts';
 import type { History } from '../history/histories.ts';
+import { marksOf } from '../history/identify.ts';
 
 export type BumpRequest = {
   /** 0 keeps the revision. */
@@ -42,6 +44,20 @@ export function bumpFor(all: readonly History[], revision: number, request: Bump
       `revision ${start} has more than 14 digits, which clients in Lua print rounded`,
   ];
   return { amount: start - revision, warnings: warnings.flatMap((one) => one || []) };
+}
+
+/** A cluster may have held this many elections since it last stored anything. */
+const unseenTermsMax = 1_000;
+/** A bump that counts time then also raises the term, by one in ten seconds. */
+const revisionsPerTerm = 1_000_000;
+
+/**
+ * The term of a single member that begins at `revision`. It may have the cluster ID of the member
+ * that it replaces, and Patroni refuses a known cluster whose term has gone back.
+ */
+export function termFor(all: readonly History[], revision: number): number {
+  const seen = all.flatMap(marksOf).reduce((most, { term }) => Math.max(most, term), 0);
+  return Math.max(seen, Math.floor(revision / revisionsPerTerm)) + unseenTermsMax;
 }
 
 function storedIn({ backups, series }: History): readonly Stored[] {

@@ -1,6 +1,6 @@
 /** `restore --key-prefix`: one tenant's keys begin a cluster of their own. */
-import { utf8Bytes } from '../../base/bytes.ts';
-import { quoted } from '../../base/text/go-text.ts';
+
+import { bytesOf, quoted } from '../../base/text/go-text.ts';
 import { plural } from '../../base/text/plural.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../command-support/failure.ts';
@@ -9,6 +9,7 @@ import type { LaterHistory } from '../../etcd/db/restore/later-history.ts';
 import { findPrefixKeys } from '../../etcd/db/restore/prefix-keys.ts';
 import type { FromBackup } from '../../etcd/db/restore/restore.ts';
 import type { Choice } from '../history/select.ts';
+import { Neighbours } from '../work/neighbours.ts';
 import type { Work } from '../work/work.ts';
 import type { RestoredAccess } from './fetch-access.ts';
 
@@ -32,6 +33,7 @@ export function givenKeyPrefix(flags: FlagValues): string | undefined {
 
 export type Move = {
   readonly keyPrefix: string;
+  readonly withNeighbours: boolean;
   readonly setsRootPassword: boolean;
   /** The local snapshot, and the changes after it. */
   readonly path: string;
@@ -43,7 +45,7 @@ export type Move = {
 /** Chooses the keys and the users of the new store, or refuses before anything is written. */
 export async function planMove(
   { scratch, say }: Work,
-  { keyPrefix, setsRootPassword, path, history, choice, access }: Move,
+  { keyPrefix, withNeighbours, setsRootPassword, path, history, choice, access }: Move,
 ): Promise<Required<Pick<FromBackup, 'moved' | 'access'>>> {
   const { isEnabled = true, authRevision = 1 } = access.state ?? {};
   // The source's root may read every tenant, so not even its password's hash comes along.
@@ -54,7 +56,7 @@ export async function planMove(
     );
   }
   const keys = await scratch.withSnapshot(path, (file) =>
-    findPrefixKeys(file, history, utf8Bytes(keyPrefix)),
+    findPrefixKeys(file, history, bytesOf(keyPrefix)),
   );
   const named = `the prefix ${quoted(keyPrefix)}`;
   if (keys.count === 0) {
@@ -63,12 +65,7 @@ export async function planMove(
         'check its spelling, or choose an earlier point',
     );
   }
-  if (keys.hasNeighbours) {
-    throw badArguments(
-      `${named} also has keys outside ${quoted(`${keyPrefix}/`)}, which may be another ` +
-        "tenant's, so nothing is restored: end it with a slash",
-    );
-  }
+  if (keys.hasNeighbours) new Neighbours(bytesOf(keyPrefix), withNeighbours).found();
   say(`${named} has ${plural(keys.count, 'key')}; other keys, and users and roles, are left out`);
   return {
     moved: { keys, fromClusterId: choice.history.clusterId },

@@ -16,11 +16,18 @@ import { type Catalog, readCatalog } from '../history/catalog.ts';
 import { familyOf, movedFromOf } from '../history/families.ts';
 import { assertCanOpen, fetchHistory, fetchSnapshot } from '../history/fetch.ts';
 import type { RestorePlan } from '../history/reach.ts';
-import { type Choice, EmptyDestination, select, type Wanted } from '../history/select.ts';
+import {
+  type Choice,
+  type Choosing,
+  EmptyDestination,
+  select,
+  type Wanted,
+} from '../history/select.ts';
 import { locationOf } from '../work/location.ts';
+import { neighboursFlag } from '../work/neighbours.ts';
 import { warningLog } from '../work/warning-log.ts';
 import { doWork, type Work } from '../work/work.ts';
-import { bumpFor } from './bump.ts';
+import { bumpFor, termFor } from './bump.ts';
 import { fetchAccess, type RestoredAccess } from './fetch-access.ts';
 import { givenKeyPrefix, keyPrefixFlag, planMove } from './key-prefix.ts';
 import {
@@ -58,6 +65,7 @@ command for the others. Members that got different data refuse each other.`,
   flags: [
     ...wantedFlags,
     keyPrefixFlag,
+    neighboursFlag,
     ...restoreCommand.flags.map(flagOf),
     ...memberStartFlags,
     ...identityFlags,
@@ -136,6 +144,7 @@ async function restoreMember(
   const isTimed = isAlone && Boolean(session.environment[timedBumpVariable]);
   const asked = { amount: request.bump ?? 0, from: flags.number('bump-from') };
   const { keyPrefix } = wanted;
+  const withNeighbours = flags.isOn(neighboursFlag.name);
   const makeData = async (path: string, history: LaterHistory | undefined, chosen: Chosen) => {
     const { revision, history: source } = chosen.choice;
     const nowMs = isTimed ? clock.wallMs() : undefined;
@@ -151,8 +160,10 @@ async function restoreMember(
     const move =
       keyPrefix === undefined
         ? undefined
-        : await planMove(work, { keyPrefix, path, history, ...chosen, ...changes });
-    const whole = { ...request, member, bump: bump.amount, from: { ...from, ...move } };
+        : await planMove(work, { keyPrefix, withNeighbours, path, history, ...chosen, ...changes });
+    // Members that are restored one by one get a new cluster ID instead.
+    const term = isAlone ? termFor(seen, revision + bump.amount) : 1;
+    const whole = { ...request, member, term, bump: bump.amount, from: { ...from, ...move } };
     const reporting = { log: warningLog(say), progress: work.progress };
     const restored = await restoreSnapshot(path, whole, reporting).catch((error: unknown) => {
       // The size of the whole backup says nothing about that of one prefix.
@@ -188,7 +199,7 @@ export type Chosen = {
 
 /** `makeData` makes a data directory from a local snapshot file. It leaves nothing if it throws. */
 export async function restoreWanted<Made>(
-  work: Work,
+  work: Choosing,
   catalog: Catalog,
   wanted: Wanted,
   makeData: (path: string, history: LaterHistory | undefined, chosen: Chosen) => Promise<Made>,

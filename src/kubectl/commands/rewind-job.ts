@@ -2,9 +2,11 @@
  * Reads one prefix from a cluster's backups. A Job holds the credentials and the restored data, and
  * only sleeps: the export runs in its pod by `exec`, so that no value reaches a log or an object.
  */
+
 import type { V1Job, V1Pod } from '@kubernetes/client-node';
 import { identityVariable } from '../../backup/destination/age-keys.ts';
 import { type ImportInput, privateCopy } from '../../backup/keys/import-input.ts';
+import { neighboursFlag } from '../../backup/work/neighbours.ts';
 import { assert } from '../../base/assert.ts';
 import { messageOf } from '../../base/text/error-text.ts';
 import { humanBytes } from '../../base/text/human-bytes.ts';
@@ -56,7 +58,7 @@ export async function exportFromBackups(
   say(`Job ${name} reads ${source.text}`);
   const ended = new AbortController();
   const start = (pod: string) =>
-    execStream(pod, exportCommand(source, prefix), {
+    execStream(pod, exportCommand(source, prefix, flags.isOn(neighboursFlag.name)), {
       container: backupContainer,
       stop: ended.signal,
       onLine: (line) => say(`Job ${name}: ${line}`),
@@ -72,10 +74,15 @@ export async function exportFromBackups(
   }
 }
 
-function exportCommand({ run, name, parsed }: ChosenSource, prefix: string): readonly string[] {
+function exportCommand(
+  { run, name, parsed }: ChosenSource,
+  prefix: string,
+  withNeighbours: boolean,
+): readonly string[] {
   const { location, flags } = destinationAccess(run.destination);
   const [from, ...point] = sourceArguments(location, { ...parsed, name });
   const args = [`--prefix=${prefix}`, `--from=${from}`, ...point, ...flags];
+  if (withNeighbours) args.push(`--${neighboursFlag.name}`);
   return ['etcd-ts', 'backup', 'export', ...args, '-'];
 }
 

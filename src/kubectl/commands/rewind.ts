@@ -8,6 +8,7 @@ import {
 } from '../../backup/keys/old-state.ts';
 import { rewind as backupRewind } from '../../backup/keys/rewind.ts';
 import { rewindPrefix } from '../../backup/keys/rewind-prefix.ts';
+import { neighboursFlag } from '../../backup/work/neighbours.ts';
 import { runUntilStopped } from '../../backup/work/run-until-stopped.ts';
 import { bytesOf } from '../../base/text/go-text.ts';
 import { printable } from '../../base/text/printable.ts';
@@ -32,7 +33,7 @@ const points = ['to-revision', 'to-time', 'backup', 'latest', 'file'];
 const selectors = ['schedule', 'cluster-id', 'history'];
 /** These mean the same as in `etcd-ts backup rewind`. */
 const sharedFlags = [
-  ...['prefix', 'yes', 'dry-run', 'quiet-period', 'max-txn-ops'],
+  ...['prefix', neighboursFlag.name, 'yes', 'dry-run', 'quiet-period', 'max-txn-ops'],
   ...['encrypt-to', 'recipients-file', 'unencrypted', 'identity-file'],
 ];
 
@@ -83,6 +84,7 @@ cluster itself unless it is compacted.`,
         await rewindPrefix(work, {
           connection,
           prefix: flags.isGiven('prefix') ? bytesOf(flags.text('prefix')) : undefined,
+          withNeighbours: flags.isOn(neighboursFlag.name),
           old: oldState(call, cluster, work, connection),
           undoPath: flags.isOn('dry-run') ? undefined : undoPath,
           isUnencrypted,

@@ -355,3 +355,38 @@ test('a request that is unclear, or a file that is not whole, changes nothing', 
   assert.match(dry.stderr, /without a last slash/);
   assert.deepEqual([dry.code, await w.revision(), undoFiles(w)], [0, now, []]);
 });
+
+test('a prefix that covers a neighbour needs a flag in every command', { skip }, async (t) => {
+  const w = await rewindWorld(t);
+  const then = await w.write({ '/blue/a': 'old' });
+  assert.equal((await w.backup('export', '--prefix=/blue', 'alone')).code, 0);
+  await w.write({ '/blue/a': 'new', '/blue-sky/a': 'theirs', '/job-1': '', '/job-2': '' });
+  assert.equal((await w.backup('save', 'backups/')).code, 0);
+  assert.equal((await w.backup('export', 'whole')).code, 0);
+  const lines = [
+    'export --prefix=/blue -',
+    'export --prefix=/blue --from=backups/ -',
+    'import --prefix=/blue --dry-run whole',
+    'import --delete-others --dry-run alone',
+    `rewind --prefix=/blue --to-revision=${then} --dry-run --quiet-period=0s`,
+    'rewind --file=alone --dry-run --quiet-period=0s',
+    'restore backups/ --key-prefix=/blue --data-dir=moved',
+  ];
+  for (const line of lines) {
+    const { code, stdout, stderr } = await w.backup(...line.split(' '));
+    assert.match(stderr, /"\/blue" also has keys outside "\/blue\/".* --with-neighbours/, line);
+    assert.deepEqual([code === 0, stdout, /sky/.test(stderr)], [false, '', false], line);
+    assert.equal((await w.backup(...line.split(' '), '--with-neighbours')).code, 0, line);
+  }
+  assert.match((await w.backup('export', '--prefix=/job', '-')).stderr, /exported 2 keys/);
+});
+
+test('a prefix that is not UTF-8 keeps its bytes', { skip }, async (t) => {
+  const w = await rewindWorld(t);
+  const then = await w.write({ '/t\xfe/a': 'old' });
+  await w.write({ '/t\xfe/a': 'new' });
+  const line = ['backup', 'rewind', `--to-revision=${then}`, '--undo-file=undo', '--yes', ...w.to];
+  const script = String.raw`exec "$@" --quiet-period=0s --prefix="$(printf '/t\376/')"`;
+  await promisify(execFile)('sh', ['-c', script, 'sh', etcdTs, ...line], { cwd: w.world.folder });
+  assert.deepEqual(await w.keys('/t\xfe/'), { '/t\xfe/a': 'old' });
+});
