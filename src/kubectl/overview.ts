@@ -279,6 +279,8 @@ async function schedulesOf(call: CommandContext, cluster: Cluster) {
       isSuspended: stored.spec?.['suspend'] === true,
       isContinuous: continuous !== undefined,
       isEncrypted: run.encryption !== undefined,
+      isInBucket: run.destination.place.kind !== 'pvc',
+      isStreaming: conditionIn(status, 'Streaming')?.status === 'True',
       restorable,
       isOtherCluster: own < 0,
       otherRanges: Math.max(0, ranges.length - 1),

@@ -1,8 +1,9 @@
-/** Lists the settings of examples/production.yaml that a cluster lacks. */
+/** Lists what a cluster lacks of the checklist in docs/guides/production.md, as far as it shows. */
 
 import { isReplica } from '../operator/api/cluster/replica.ts';
 import { willRequireAuth } from '../operator/api/cluster/users.ts';
-import type { EtcdCluster } from '../operator/api/etcd-cluster.ts';
+import { conditionIn } from '../operator/api/conditions.ts';
+import type { Condition, EtcdCluster } from '../operator/api/etcd-cluster.ts';
 import { hasAutoCompaction } from '../operator/features/maintenance/compaction.ts';
 import { withInheritedSpec } from '../operator/features/takeover/inherited-spec.ts';
 import { withRecordedPeerTls } from '../operator/features/tls/secret-names.ts';
@@ -11,20 +12,30 @@ type Schedule = {
   readonly isSuspended: boolean;
   readonly isContinuous: boolean;
   readonly isEncrypted: boolean;
+  readonly isInBucket: boolean;
+  readonly isStreaming: boolean;
 };
+
+/** `field` says where it is set, or where to look. */
+type Check = readonly [isLacking: boolean | undefined, what: string, field: string];
 
 /** `schedules` is undefined if they cannot be read; nothing is said of backups then. */
 export function productionGaps(given: EtcdCluster, schedules: readonly Schedule[] | undefined) {
   const cluster = withRecordedPeerTls(withInheritedSpec(given));
+  const active = schedules?.filter(({ isSuspended }) => !isSuspended);
+  const checks = [
+    ...settingChecks(cluster),
+    ...backupChecks(cluster, active),
+    ...stateChecks(cluster),
+  ];
+  return checks.flatMap(([isLacking, what, field]) => (isLacking ? [{ what, field }] : []));
+}
+
+function settingChecks(cluster: EtcdCluster): readonly Check[] {
   const { spec, status } = cluster;
   const { requests, limits } = spec.podTemplate.spec.resources ?? {};
   const requested = { ...status?.defaultRequests, ...limits, ...requests };
-  const active = schedules?.filter(({ isSuspended }) => !isSuspended);
-  const checks: readonly (readonly [
-    isLacking: boolean | undefined,
-    what: string,
-    field: string,
-  ])[] = [
+  return [
     [spec.size < 3, 'three members', 'spec.size'],
     [spec.storageSpec.medium === 'Memory', 'disks', 'a new cluster without storageSpec.medium'],
     [
@@ -43,17 +54,76 @@ export function productionGaps(given: EtcdCluster, schedules: readonly Schedule[
       isReplica(cluster) ? 'compaction after a promotion' : 'compaction',
       'spec.maintenance.compaction, unless a client compacts; with users, only root may',
     ],
+    [!spec.monitoring?.enabled, 'monitoring', 'spec.monitoring'],
+    [!spec.deletionProtection, 'protection from deletion', 'spec.deletionProtection'],
     [
-      active?.every(({ isContinuous }) => !isContinuous),
-      'continuous backups',
-      'spec.continuous of an EtcdBackupSchedule',
+      (spec.version ?? spec.image) === undefined,
+      'a fixed version',
+      "spec.version, or the members follow the operator's release",
+    ],
+  ];
+}
+
+function backupChecks(
+  cluster: EtcdCluster,
+  active: readonly Schedule[] | undefined,
+): readonly Check[] {
+  const { spec, status } = cluster;
+  const continuous = active?.filter(({ isContinuous }) => isContinuous);
+  const isScheduled = (active?.length ?? 0) > 0;
+  return [
+    [continuous?.length === 0, 'continuous backups', 'spec.continuous of an EtcdBackupSchedule'],
+    [
+      continuous?.some(({ isStreaming }) => !isStreaming),
+      'a stream that keeps up',
+      'the condition Streaming of the EtcdBackupSchedule',
     ],
     [
       active?.some(({ isEncrypted }) => !isEncrypted),
       'encrypted backups',
       'spec.template.encryption of each EtcdBackupSchedule',
     ],
-    [!spec.monitoring?.enabled, 'monitoring', 'spec.monitoring'],
+    [
+      isScheduled && active?.every(({ isInBucket }) => !isInBucket),
+      'backups outside Kubernetes',
+      'a bucket in spec.template.destination of an EtcdBackupSchedule',
+    ],
+    [isScheduled && !isTrue(cluster, 'BackupReady'), 'a good backup', 'the condition BackupReady'],
+    [
+      isScheduled && status?.backup !== undefined && status.backup.lastVerified === undefined,
+      'a verified backup',
+      'spec.template.verify of an EtcdBackupSchedule',
+    ],
+    [
+      // A standby is rebuilt from its source.
+      spec.bootstrap?.restore === undefined && !isReplica(cluster),
+      'a way to rebuild the site',
+      'spec.bootstrap.restore, or a rebuild starts empty',
+    ],
   ];
-  return checks.flatMap(([isLacking, what, field]) => (isLacking ? [{ what, field }] : []));
+}
+
+function stateChecks(cluster: EtcdCluster): readonly Check[] {
+  const { size, monitoring, storageSpec } = cluster.spec;
+  return [
+    [
+      size >= 3 && !isTrue(cluster, 'FaultTolerant'),
+      'spread members',
+      'the condition FaultTolerant',
+    ],
+    [
+      storageSpec.medium !== 'Memory' && !isTrue(cluster, 'StorageHealthy'),
+      'healthy storage',
+      'the condition StorageHealthy',
+    ],
+    [
+      monitoring?.enabled && !isTrue(cluster, 'MonitoringReady'),
+      'monitors and alerts',
+      'the condition MonitoringReady',
+    ],
+  ];
+}
+
+function isTrue({ status }: EtcdCluster, type: Condition['type']): boolean {
+  return conditionIn(status, type)?.status === 'True';
 }

@@ -136,8 +136,16 @@ step(
       assert.ok(spec?.containers[0]?.args?.includes('--auto-compaction-retention=3600s'));
     const plugin = join(repositoryRoot, 'bin/kubectl-etcd');
     const shown = await command(plugin, 'status', 'main', '-n', namespace, '-o', 'json');
-    const overview = JSON.parse(shown) as { productionGaps: unknown; schedules: unknown[] };
-    assert.deepEqual([overview.productionGaps, overview.schedules.length], [[], 1]);
+    const overview = JSON.parse(shown) as {
+      productionGaps: { what: string }[];
+      schedules: unknown[];
+    };
+    // The checklist has a person add these once the example runs.
+    const left = ['protection from deletion', 'a fixed version', 'a way to rebuild the site'];
+    assert.deepEqual(
+      [overview.productionGaps.map(({ what }) => what), overview.schedules.length],
+      [left, 1],
+    );
   },
   skip,
 );
