@@ -174,6 +174,10 @@ const blocked = {
       "The cluster has no volume yet. Claims or retained PersistentVolumes have its members' names, or hold several histories.",
       '[Adopt, choose or ignore them](../guides/recovery.md#a-deleted-namespace).',
     ],
+    BackupsFound: [
+      'The cluster would begin empty, and its namespace has a completed EtcdBackup of an earlier cluster of this name.',
+      '[Restore that backup, or start empty](../guides/restore.md#backups-of-an-earlier-cluster).',
+    ],
     VolumesOutdated: [
       'An earlier cluster of this name left volumes, and the destination of `spec.bootstrap.restore` has a later history that continued their data.',
       '[Restore that history, or start on the volumes](../guides/restore.md#volumes-of-an-earlier-cluster).',

@@ -65,6 +65,8 @@ export interface Observed extends ObservedPlacement {
   readonly oldMembers?: readonly ObservedOldMember[] | undefined;
   /** Absent where backups are not managed. */
   readonly backups?: ObservedBackups | undefined;
+  /** True until the first list of the EtcdBackups has ended, or has been refused. */
+  readonly isListingBackups?: boolean;
   /** The backup before an update, on a platform without EtcdBackups. */
   readonly updateBackup?: UpdateBackup | undefined;
   /** All EtcdBackups in the namespace, of any cluster, if the spec has a restore. */

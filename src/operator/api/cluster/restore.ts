@@ -49,8 +49,13 @@ export type RestoreSource = {
   readonly allowsEmpty?: true;
 };
 
-/** With the object's UID: lets a new cluster begin without data if its destination is empty. */
+/**
+ * With the object's UID: lets a new cluster begin without data, if the destination of its restore is
+ * empty, or beside the EtcdBackups of an earlier cluster.
+ */
 export const startEmptyAnnotation = 'etcd-ts.dev/start-empty';
+/** With this value a manifest never waits beside such EtcdBackups. It does not affect a restore. */
+export const startEmptyAlways = 'always';
 
 /** At most one of `toRevision`, `toTime` and `latest` is set; `takesLatest` has the default. */
 type RestorePoint = {

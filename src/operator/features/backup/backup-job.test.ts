@@ -115,6 +115,28 @@ test("Job and stream get Azure's label for an identity, unless the manifest over
   }
 });
 
+test("a stream leaves a dead node at once, whatever the members' pods tolerate", () => {
+  const unreachable = {
+    key: 'node.kubernetes.io/unreachable',
+    operator: 'Exists',
+    effect: 'NoExecute',
+  };
+  const tolerations = [{ operator: 'Exists' }, { ...unreachable, tolerationSeconds: 300 }];
+  const source = {
+    cluster: clusterOf({ podTemplate: { spec: { tolerations } } }),
+    image,
+    password: undefined,
+  };
+  const template = { destination: { s3: { bucket: 'bb' } } };
+  const spec = { clusterRef: 'main', schedule: '@daily', template };
+  const schedule = readEtcdBackupSchedule({ metadata, ...{ spec } });
+  assert.deepEqual(streamDeployment(schedule, source, 10).spec?.template.spec?.tolerations, [
+    { ...unreachable, tolerationSeconds: 0 },
+    { ...unreachable, key: 'node.kubernetes.io/not-ready', tolerationSeconds: 0 },
+    { operator: 'Exists' },
+  ]);
+});
+
 test('kubelet finds no variable to expand in the text of a destination', () => {
   const expand = (text = '') =>
     text.replace(/\$\$|\$\([^)]*\)/g, (found) => (found === '$$' ? '$' : 'SECRET'));

@@ -144,10 +144,25 @@ export function backupPod(cluster: EtcdCluster, place: DestinationAccess, work: 
   return { metadata, spec: withAdditions(pod, backupContainer, work.settings) };
 }
 
+/**
+ * By default a pod stays on a dead node for five minutes, and a cluster may compact its changes
+ * sooner. These pods keep nothing on their node. The first toleration that matches a taint counts.
+ */
+const leavingAtOnce = ['unreachable', 'not-ready'].map((state) => ({
+  key: `node.kubernetes.io/${state}`,
+  operator: 'Exists',
+  effect: 'NoExecute',
+  tolerationSeconds: 0,
+}));
+
 /** The pod for a Deployment. Its container restarts once this many probes of `/livez` have failed. */
 export function withLiveness(pod: ReturnType<typeof backupPod>, failureThreshold: number) {
   const httpGet = { path: '/livez', port: streamStatusPort };
   const livenessProbe = { httpGet, periodSeconds: 10, timeoutSeconds: 5, failureThreshold };
   const containers = pod.spec.containers.map((one) => ({ ...one, livenessProbe }));
-  return { ...pod, spec: { ...pod.spec, restartPolicy: 'Always', containers } };
+  const others = (pod.spec.tolerations ?? []).filter(
+    ({ key, effect }) => !leavingAtOnce.some((one) => one.key === key && one.effect === effect),
+  );
+  const tolerations = [...leavingAtOnce, ...others];
+  return { ...pod, spec: { ...pod.spec, restartPolicy: 'Always', containers, tolerations } };
 }

@@ -7,6 +7,7 @@ import { predecessorCopies } from '../../core/restore-advice.ts';
 import type { Reporter, StepInput } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import type { Feature } from '../../feature.ts';
+import { awaitEmptyStart } from './await-empty-start.ts';
 import { awaitFirstList } from './io/first-list.ts';
 import { backupReasons } from './schedule-status.ts';
 import { sharedDestination } from './shared-destination.ts';
@@ -121,4 +122,8 @@ function endMs({ status }: EtcdBackup): number {
   return Date.parse(status?.completionTime ?? '') || 0;
 }
 
-export const backup: Feature = { reports: [report, sharedDestination], io: awaitFirstList };
+export const backup: Feature = {
+  requests: [awaitEmptyStart],
+  reports: [report, sharedDestination],
+  io: awaitFirstList,
+};

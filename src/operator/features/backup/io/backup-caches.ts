@@ -44,6 +44,14 @@ export class BackupCaches {
     return kinds.every((resource) => this.#informers.get(resource)?.knows(namespace));
   }
 
+  /** True until each kind has been listed or refused for this namespace. */
+  isListing(namespace: string): boolean {
+    return [...this.#informers.values()].some(
+      (one) =>
+        !(one.knows(namespace) || one.isRefused(namespace) || one.cache.isEvicted(namespace)),
+    );
+  }
+
   evictedIn(namespace: string): readonly Resource[] {
     return [...this.#informers.keys()].filter((kind) => this.of(kind)?.isEvicted(namespace));
   }

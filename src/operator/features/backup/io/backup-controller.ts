@@ -89,6 +89,7 @@ export class BackupController {
       this.#caches.knows(namespace, [resources.etcdBackup]);
     return {
       backups: this.#caches.knows(namespace) ? { backups, schedules } : undefined,
+      isListingBackups: this.#caches.isListing(namespace),
       restorable: isRestorable ? objects.all(resources.etcdBackup).map(readEtcdBackup) : undefined,
       trial,
     };
