@@ -5706,6 +5706,26 @@ spec:
                           type: integer
                           description: The Raft index at the end of the survivor's log.
                           format: int64
+                        copies:
+                          type: array
+                          description: Members and backups with data, the newest first.
+                          items:
+                            type: object
+                            properties:
+                              name:
+                                type: string
+                                description: The member or object.
+                              revision:
+                                type: integer
+                                description: Its last revision.
+                                format: int64
+                              time:
+                                type: string
+                                description: When it was backed up, or last ready.
+                                format: date-time
+                              restore:
+                                type: string
+                                description: "For a backup: the command that restores it."
                         phase:
                           type: string
                           description: The recovery phase. One of WaitingForConfirmation, Recovering.
@@ -5745,6 +5765,10 @@ spec:
                         raftIndex:
                           type: integer
                           description: The Raft index at the end of the survivor's log.
+                          format: int64
+                        backedUpRevision:
+                          type: integer
+                          description: How far a backup went, if it was ahead.
                           format: int64
                         recoveredAt:
                           type: string

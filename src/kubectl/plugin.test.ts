@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { mock, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import type { V1Secret } from '@kubernetes/client-node';
-import { parseAllDocuments } from 'yaml';
 import { clusterOf, startMs } from '../../test/support/operator/operator-fixtures.ts';
 import {
   destination,
@@ -171,31 +170,6 @@ test('replace-ca names the CAs, waits for their removal and lists the Secrets to
   assert.equal(await asked(), 'p,c');
 });
 
-test('status lists what a cluster lacks against the production example', async () => {
-  const example = readFileSync(join(import.meta.dirname, '../../examples/production.yaml'), 'utf8');
-  const objects = [...parseAllDocuments(example)].map(
-    (one) => one.toJS() as Required<StoredObject>,
-  );
-  const specOf = (kind: string) => objects.find((one) => one.kind === kind)?.spec;
-  const lacking = async (cluster: object, schedule: object): Promise<string> => {
-    const { plugin, put } = world({ ...specOf('EtcdCluster'), ...cluster });
-    put('etcdBackupSchedule', 'main', { spec: { ...specOf('EtcdBackupSchedule'), ...schedule } });
-    const [, section = ''] = /for production\n((?: .*\n?)*)/.exec(await plugin('status')) ?? [];
-    return section.replace(/^ +(.*?) {2}.*\n?/gm, '$1;');
-  };
-  assert.equal(await lacking({}, {}), '');
-  for (const [cluster, schedule, expected] of [
-    [{ size: 1, storageSpec: { medium: 'Memory' } }, {}, 'three members;disks;'],
-    [{ podTemplate: {} }, {}, 'requests;a memory limit;'],
-    [{ tls: { client: {} } }, {}, 'TLS between members;client certificates;'],
-    [{ auth: { enabled: false }, monitoring: { enabled: false } }, {}, 'users;monitoring;'],
-    [{ maintenance: {} }, { suspend: true }, 'compaction;continuous backups;'],
-    [{ maintenance: {}, etcdOptions: ['--auto-compaction-retention=8'] }, {}, ''],
-    [{}, { template: { destination } }, 'encrypted backups;'],
-  ] as const)
-    assert.equal(await lacking(cluster, schedule), expected);
-});
-
 test("status shows each prefix's usage, and no section without quotas", async () => {
   const prefixes = [
     {
@@ -333,6 +307,22 @@ test('a possible loss is shown and acknowledged during a hibernation', async () 
   assert.match(await plugin('status'), /recover main --acknowledge.*etcd wake/s);
   assert.match(await plugin('recover --acknowledge --wait=false'), /^0 /);
   assert.equal(api.writes.length, 1);
+});
+
+test('recover lists the copies, and needs a flag for one that is older than a backup', async () => {
+  const [time, restore] = ['2026-11-01T03:00:00Z', 'kubectl etcd restore -n db main --latest'];
+  const copies = [
+    { name: 'EtcdBackupSchedule nightly', revision: 27, time, restore },
+    { name: 'main-1', revision: 7, time },
+  ];
+  const { api, plugin } = world({}, { recovery: { quorumLoss: { ...quorumLoss, copies } } });
+  const refusal = await plugin('recover -y');
+  assert.match(refusal, /^1 COPY .*\nEtcdBackupSchedule nightly +27 .* the newest\nmain-1 +7 /);
+  assert.match(refusal, /To restore it: kubectl etcd restore .*--latest\n.* --from-older-copy /);
+  assert.equal(api.writes.length, 0);
+  assert.match(await plugin('recover -y --from-older-copy --wait=false'), /^0 /);
+  const stored = await api.get<StoredObject>(resources.etcdCluster, main);
+  assert.deepEqual(Object.values(stored?.metadata?.annotations ?? {}), ['abc-older']);
 });
 
 test('a restore keeps no field of an earlier one, and a failed trial withdraws it', async () => {

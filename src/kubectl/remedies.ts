@@ -1,6 +1,10 @@
 /** The operator's remedies as the plugin prints them. */
 
-import { acceptLossAnnotation, recoverAnnotation } from '../operator/api/cluster/recovery.ts';
+import {
+  acceptLossAnnotation,
+  olderCopySuffix,
+  recoverAnnotation,
+} from '../operator/api/cluster/recovery.ts';
 import { formatRemedy, type RemedyStatus } from '../operator/api/cluster/remedies.ts';
 import { replaceAnnotation } from '../operator/core/operations/remedy.ts';
 import { type Cluster, connectionFlags, kubectlCommand } from './cluster.ts';
@@ -56,7 +60,10 @@ function commandOf(
   { name, spec }: Cluster,
   { cause, command, member }: Pick<RemedyStatus, 'cause' | 'command' | 'member'>,
 ): string {
-  if (command.includes(recoverAnnotation)) return kubectlCommand(call, 'etcd recover', name);
+  if (command.includes(recoverAnnotation)) {
+    const flags = command.endsWith(olderCopySuffix) ? ['--from-older-copy'] : [];
+    return kubectlCommand(call, 'etcd recover', name, ...flags);
+  }
   if (command.includes(acceptLossAnnotation))
     return kubectlCommand(call, 'etcd recover', name, '--acknowledge');
   if (command.includes(replaceAnnotation) && member)
@@ -69,7 +76,11 @@ function commandOf(
     return kubectlCommand(call, 'etcd promote', name, ...flags);
   }
   if (cause === 'Hibernated') return kubectlCommand(call, 'etcd wake', name);
-  // The operator knows no context, and `kubectl delete node` must not reach another Kubernetes.
+  return withConnection(call, command);
+}
+
+/** The operator knows no context, and `kubectl delete node` must not reach another Kubernetes. */
+export function withConnection(call: CommandContext, command: string): string {
   return command.replace(/(?<=^|&& )kubectl (etcd )?\S+/g, (verb) =>
     [verb, ...connectionFlags(call)].join(' '),
   );

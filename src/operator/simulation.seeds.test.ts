@@ -98,6 +98,12 @@ test('members that find damage are replaced safely, and the last ones are salvag
     assert.ok(happened.has(one), one);
 });
 
+test('a survivor that is behind a backup goes on only if a person chooses it', async () => {
+  const happened = await runSeeds(1, rounds(16), { only: ['memberFaults'], hasLastBackup: true });
+  for (const one of ['choose the older copy', 'recovery from an older copy', 'restore'])
+    assert.ok(happened.has(one), one);
+});
+
 test('operations on members are safe in any order', async () => {
   await runSeeds(1_001, rounds(8), { isShuffled: true });
 });
@@ -155,6 +161,16 @@ const canaries: readonly (RunOptions & { fault: string; found: RegExp })[] = [
     ),
     only: ['nodeFaults'],
     found: /deletes the data of \S+ at once/,
+  },
+  {
+    fault: 'a recovery that overlooks a newer backup',
+    canary: misled(recoverQuorum, (input) => ({
+      ...input,
+      observed: { ...input.observed, backups: { backups: [], schedules: [] } },
+    })),
+    only: ['memberFaults'],
+    hasLastBackup: true,
+    found: /although a backup has more/,
   },
   {
     fault: 'a damaged volume that is not kept',

@@ -1,6 +1,13 @@
-import { acceptLossAnnotation, recoverAnnotation } from '../../operator/api/cluster/recovery.ts';
+import { alignColumns } from '../../base/text/table.ts';
+import {
+  acceptLossAnnotation,
+  olderCopySuffix,
+  type QuorumLossStatus,
+  recoverAnnotation,
+} from '../../operator/api/cluster/recovery.ts';
 import { isReplica } from '../../operator/api/cluster/replica.ts';
 import { conditionIn } from '../../operator/api/conditions.ts';
+import { newerBackupOf } from '../../operator/features/recovery/copies.ts';
 import {
   type Cluster,
   findAwakeCluster,
@@ -9,8 +16,8 @@ import {
   kubectlCommand,
   requestChange,
 } from '../cluster.ts';
-import { type Command, type CommandContext, confirm, yesFlag } from '../command.ts';
-import { findingLines, remedyFindings } from '../remedies.ts';
+import { type Command, type CommandContext, confirm, printLine, yesFlag } from '../command.ts';
+import { findingLines, remedyFindings, withConnection } from '../remedies.ts';
 import { done, failed, followCluster, waitFlags } from '../wait.ts';
 
 export const recover: Command = {
@@ -22,6 +29,11 @@ export const recover: Command = {
       name: 'acknowledge',
       type: 'bool',
       about: 'Only acknowledge the possible loss of the last recovery',
+    },
+    {
+      name: 'from-older-copy',
+      type: 'bool',
+      about: 'Recover from the member although a backup has later writes',
     },
     ...[yesFlag, ...waitFlags],
   ],
@@ -44,6 +56,7 @@ async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<vo
   if (spec.storageSpec.medium === 'Memory' || spec.recovery?.quorumLoss.policy === 'Disabled')
     throw new Error(state);
   const { survivor, revision, lostMembers, confirmation } = loss;
+  const newer = chooseCopy(call, cluster, loss);
   const source = `${survivor} at revision ${revision}`;
   const fate = isReplica(cluster)
     ? 'must come from the source again, and is lost if that is gone'
@@ -53,17 +66,19 @@ async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<vo
     name,
     `${name} will recover from ${source}. ` +
       `Any later write that only ${lostMembers.join(' or ')} had ${fate}; ` +
-      'there may have been none.',
+      (newer ? `${newer.name} has some of them.` : 'there may have been none.'),
   );
   // The code stands for what was just shown. The operator ignores it if the survivor has changed.
-  await requestChange(call, cluster, { annotations: { [recoverAnnotation]: confirmation } });
+  const code = confirmation + (newer ? olderCopySuffix : '');
+  await requestChange(call, cluster, { annotations: { [recoverAnnotation]: code } });
   const command = kubectlCommand(call, 'etcd recover', name, '--acknowledge');
   const next = `Tell the data's owners, then: ${command}`;
   const judge = (now: Cluster) => {
     const { quorumLoss, dataLoss } = now.status.recovery ?? {};
+    const isWaiting = quorumLoss?.phase === 'WaitingForConfirmation';
     if (
-      quorumLoss?.phase === 'WaitingForConfirmation' &&
-      quorumLoss.confirmation !== confirmation
+      isWaiting &&
+      (quorumLoss.confirmation !== confirmation || (!newer && newerBackupOf(quorumLoss)))
     ) {
       return failed('the surviving data has changed: run this command again');
     }
@@ -78,6 +93,23 @@ async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<vo
     );
   };
   await followCluster(call, cluster, judge, { isRepair: true });
+}
+
+/** Lists the copies. Returns the backup that is newer than the survivor, if that is accepted. */
+function chooseCopy(call: CommandContext, cluster: Cluster, loss: QuorumLossStatus) {
+  const { copies = [] } = loss;
+  const rows = copies.map(({ name, revision, time }, at) => {
+    return [name, String(revision), time, at === 0 ? 'the newest' : ''];
+  });
+  if (rows.length > 0)
+    printLine(call, ...alignColumns([['COPY', 'REVISION', 'TIME', ''], ...rows]));
+  const newer = newerBackupOf(loss);
+  if (newer === undefined || call.flags.isOn('from-older-copy')) return newer;
+  const restore = withConnection(call, newer.restore ?? '');
+  const anyway = kubectlCommand(call, 'etcd recover', cluster.name, '--from-older-copy');
+  throw new Error(
+    `${newer.name} has writes that ${loss.survivor} lacks.\nTo restore it: ${restore}\nTo give them up: ${anyway}`,
+  );
 }
 
 async function acknowledge(call: CommandContext, cluster: Cluster): Promise<void> {

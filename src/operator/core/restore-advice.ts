@@ -15,7 +15,12 @@ import {
 } from './stored-histories.ts';
 
 /** A stored copy of data, and the flags of `kubectl etcd restore` that take it. */
-type Copy = { readonly history: HistorySummary; readonly flags: readonly string[] };
+type Copy = {
+  /** Such as `EtcdBackup nightly-29450000`. */
+  readonly name: string;
+  readonly history: HistorySummary;
+  readonly flags: readonly string[];
+};
 
 /** A status is no place for a whole catalog. */
 const SUGGESTIONS_MAX = 4;
@@ -39,6 +44,36 @@ export function restoreSuggestions(input: StepInput): readonly Suggestion[] {
       action: `To restore ${describeHistory(history)}, and lose any later write`,
       command: settings.advice.restore(cluster, flags),
     }));
+}
+
+/**
+ * The furthest copy of each schedule, and the furthest EtcdBackup, that continue the cluster's
+ * present data; the highest revision first. An earlier history of the same cluster ID, as from
+ * before its volumes were reverted, has other writes under the same revisions.
+ */
+export function backupsOfOwnHistory({ cluster, observed }: StepInput): readonly Copy[] {
+  const found = observed.backups ?? { backups: [], schedules: [] };
+  const clusterID = cluster.status?.clusterID ?? '';
+  const presentAt = ({ run }: Pick<EtcdBackupSchedule, 'run'>) => {
+    const current = currentHistories(historiesAt(run.destination, found), clusterID);
+    return { history: current[0], isFork: current.length > 1 };
+  };
+  const streamed = found.schedules.flatMap((schedule) => {
+    const { history, isFork } = presentAt(schedule);
+    if (history === undefined) return [];
+    return scheduled(found, schedule, history, [
+      '--latest',
+      ...(isFork ? historyFlag(history) : []),
+    ]);
+  });
+  const backups = found.backups.filter(
+    (one) =>
+      one.status?.clusterID === clusterID &&
+      (one.status.history ?? '') === presentAt(one).history?.id,
+  );
+  const byRevision = (a: Copy, b: Copy): number => b.history.revision - a.history.revision;
+  const saved = snapshots({ ...found, backups }).sort(byRevision);
+  return [...streamed, ...saved.slice(0, 1)].sort(byRevision).slice(0, SUGGESTIONS_MAX);
 }
 
 /** For a cluster with `spec.replica`. `discarded` says what is given up. */
@@ -121,13 +156,18 @@ function scheduled(
   flags: readonly string[],
 ): Copy {
   const which = schedules.length > 1 ? ['--schedule', metadata.name] : [];
-  return { history, flags: [...flags, ...which, ...keyFlag(run.encryption !== undefined)] };
+  return {
+    name: `EtcdBackupSchedule ${metadata.name}`,
+    history,
+    flags: [...flags, ...which, ...keyFlag(run.encryption !== undefined)],
+  };
 }
 
 function snapshots({ backups }: ObservedBackups): Copy[] {
   return backups
     .filter(({ status }) => status?.phase === 'Completed')
     .map((backup) => ({
+      name: `EtcdBackup ${backup.metadata.name}`,
       history: snapshotOf(backup)[0],
       flags: ['--backup', backup.metadata.name, ...keyFlag(backup.status?.encrypted === true)],
     }));

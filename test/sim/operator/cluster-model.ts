@@ -23,6 +23,7 @@
  * - a revision that is used for two different writes (revisions.ts),
  * - a promotion, a seed or an image that a replica must not get (replica-judge.ts),
  * - a damaged member that is trusted, or replaced at a risk or without its volume (findings.ts),
+ * - a recovery from a member that is behind a backup, which nobody has chosen (copies.ts),
  * - a failover from a leader that runs,
  * - authentication that is turned on while it would lock the operator out.
  */
@@ -44,6 +45,7 @@ import {
 import { Admission } from './admission.ts';
 import { ApiObjects } from './api-objects.ts';
 import { AuthModel } from './auth-model.ts';
+import { judgeChoiceOfCopy } from './copies.ts';
 import { type Fact, Facts } from './facts.ts';
 import { Findings } from './findings.ts';
 import { enableAuthAsFounder, setRestoredRootPassword } from './founder-auth.ts';
@@ -476,8 +478,9 @@ export class World {
       .filter(({ isOfLast, memberId }) => isOfLast && memberId !== this.store.corrupt)
       .some((one) => (one.term - volume.term || one.index - volume.index) > 0);
     if (further) this.accuse(`has ${name} go on, although another volume has more`);
+    judgeChoiceOfCopy(this, name, volume);
     this.recoveries.set(word, volume.index);
-    if (!Object.values(this.cluster.metadata.annotations).includes(word))
+    if (!Object.values(this.cluster.metadata.annotations).some((one) => one.startsWith(word)))
       this.events.push('automatic recovery');
     if (this.lists.of(volume.memberId)) this.events.push('recovery from a lagging list');
     volume.recovery = word;

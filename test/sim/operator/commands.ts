@@ -3,6 +3,7 @@
 import type { RemedyStatus } from '../../../src/operator/api/cluster/remedies.ts';
 import { resetRoot } from './access.ts';
 import type { World } from './cluster-model.ts';
+import { confirmOlderCopy, prefersBackup } from './copies.ts';
 import { zoneLabel } from './nodes.ts';
 import { largerQuotaOption } from './store-model.ts';
 import { correctUpdate } from './updates.ts';
@@ -51,6 +52,11 @@ function restore(world: World): boolean {
 
 export const commands: readonly Command[] = [
   { name: 'recover-quorum', pattern: annotation('recover-quorum'), run: annotate },
+  {
+    name: 'choose the older copy',
+    pattern: /^kubectl annotate --overwrite etcdcluster -n db main \S+=(\w+)-older$/,
+    run: confirmOlderCopy,
+  },
   { name: 'accept-data-loss', pattern: annotation('accept-data-loss'), run: annotate },
   { name: 'ask for a new member', pattern: annotation('replace-member'), run: annotate },
   {
@@ -95,7 +101,8 @@ export const commands: readonly Command[] = [
   {
     name: 'restore',
     pattern: /^kubectl etcd restore -n db main --backup \S+$/,
-    run: restore,
+    run: (world, _, { cause }) =>
+      (cause !== 'QuorumLost' || prefersBackup(world)) && restore(world),
   },
   { name: 'wake', pattern: patchOf('hibernate'), isLast: true, run: patch },
   { name: 'unfence', pattern: patchOf('fencedMembers'), isLast: true, run: patch },

@@ -21,6 +21,7 @@ import { accessChanges } from './access.ts';
 import { admissionChanges } from './admission.ts';
 import { changeAuthorities } from './authorities.ts';
 import { World } from './cluster-model.ts';
+import { isLastBackupSeed } from './copies.ts';
 import { chance, KeyedRandom, pick } from './draw.ts';
 import { isFindingSeed } from './findings.ts';
 import { checkForecast, manifestChanges } from './forecasts.ts';
@@ -35,6 +36,7 @@ import { isQuotaSeed } from './quotas.ts';
 import { isReplicaSeed, ReplicaDraws } from './replica-events.ts';
 import { checkSafety, comeToRest, traceOf } from './rest.ts';
 import { fieldsOf, revert } from './reverts.ts';
+import { revisionOf } from './revisions.ts';
 import { storageClasses } from './scheduler.ts';
 import { hasSparingController } from './stateful-sets.ts';
 import { strike, troubles } from './troubles.ts';
@@ -70,6 +72,8 @@ export type RunOptions = {
   readonly isReplica?: boolean;
   /** Lets members find damage, as in a third of the fresh seeds. */
   readonly hasFindings?: boolean;
+  /** Ends a backup just before each loss of the quorum, as in nearly half of the fresh seeds. */
+  readonly hasLastBackup?: boolean;
   /** By default, the fresh seeds draw this, and the others have plain peers. */
   readonly peers?: PeerMode;
   /** Puts a fault into the operator's steps, to show that the checks find it. */
@@ -123,6 +127,7 @@ class Run {
   readonly #has: Readonly<Record<Trait, boolean>>;
   /** The clusters that a restore was requested for. */
   readonly #asked = new Set<string>();
+  readonly #hasLastBackup: boolean;
   /** Follows from the seed, and takes no draw. */
   readonly #leavesCordonedNodes: boolean;
   /** Draws the fields that wait for clients, and shifts no other draw. */
@@ -166,6 +171,7 @@ class Run {
     else if (seed >= 100_000 && seed % 7 === 3) this.world.set('image', oldImage);
     if (isPolicySeed(seed)) this.world.policies.begin(seededRandom(seed + 3));
     if (isQuotaSeed(seed)) this.world.quotas.begin(seededRandom(seed + 4));
+    this.#hasLastBackup = options.hasLastBackup ?? isLastBackupSeed(seed);
     if (options.hasFindings || isFindingSeed(seed))
       this.world.findings.begin(seededRandom(seed + 5));
     if (peers === 'new') this.world.peers.useDefault();
@@ -399,14 +405,15 @@ class Run {
   }
 
   /** An EtcdBackup ends; it fails without a quorum. */
-  #backUp(): void {
+  #backUp(revision?: number): void {
     const { world } = this;
-    const isGood = world.hasQuorum && this.#chance(75);
+    const isGood = world.hasQuorum && (revision !== undefined || this.#chance(75));
     if (isGood) world.savedAuth = world.auth.copy();
     const time = isoSeconds(world.clock.wallMs());
     const status = {
       ...{ phase: isGood ? 'Completed' : 'Failed', savedTime: time, completionTime: time },
       ...{ observedGeneration: 1, clusterID: world.clusterId.toString(16), conditions: [] },
+      revision,
     };
     const metadata = { namespace: 'db', name: `backup-${world.nextId()}` };
     const stored = { metadata, spec: { clusterRef: 'main', destination }, status };
@@ -474,6 +481,10 @@ class Run {
       operator.kill();
     };
     const loseQuorum = (): void => {
+      if (this.#hasLastBackup && this.#replica === undefined && hasDisks) {
+        this.#backUp(revisionOf(world.volumeOf(world.leader)));
+        this.#asked.add(world.clusterId.toString(16));
+      }
       world.trace.push(`  ${world.loseQuorum().join()} are lost`);
       if (this.#chance(50)) operator.kill();
     };

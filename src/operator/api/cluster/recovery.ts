@@ -17,6 +17,8 @@ import {
 
 /** Set to the token in the status, it confirms a recovery from the remaining data. */
 export const recoverAnnotation = 'etcd-ts.dev/recover-quorum';
+/** The token needs this ending if a backup has writes that the survivor lacks. */
+export const olderCopySuffix = '-older';
 /** Set to the same token, it acknowledges the possible data loss. */
 export const acceptLossAnnotation = 'etcd-ts.dev/accept-data-loss';
 
@@ -51,6 +53,15 @@ export type RecoveryStatus = Parsed<typeof recoveryStatus>;
 export type QuorumLossStatus = NonNullable<RecoveryStatus['quorumLoss']>;
 export type DataLossStatus = NonNullable<RecoveryStatus['dataLoss']>;
 
+export type DataCopy = Parsed<typeof dataCopy>;
+
+const dataCopy = reported('', {
+  name: text('The member or object.'),
+  revision: integer('Its last revision.'),
+  time: time('When it was backed up, or last ready.'),
+  restore: text('For a backup: the command that restores it.').exactOptional(),
+});
+
 /** The data from which the cluster can be recovered. */
 const remains = {
   confirmation: text(
@@ -68,11 +79,13 @@ const remains = {
 export const recoveryStatus = reported('A permanent quorum loss, and the recovery from it.', {
   quorumLoss: reported('Present while the quorum is permanently lost.', {
     ...remains,
+    copies: list('Members and backups with data, the newest first.', dataCopy).exactOptional(),
     phase: openEnum('The recovery phase.', ['WaitingForConfirmation', 'Recovering']),
     since: time('Since when the loss has been certain.'),
   }).optional(),
   dataLoss: reported('The last recovery, which may have lost writes.', {
     ...remains,
+    backedUpRevision: integer('How far a backup went, if it was ahead.').exactOptional(),
     recoveredAt: time('When the cluster was recovered.'),
     isAccepted: flag('Whether the possible loss was acknowledged.'),
   }).optional(),

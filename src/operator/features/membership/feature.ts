@@ -168,7 +168,10 @@ function memberPhase(member: MemberState): MemberPhase {
   if (isLost(member)) return 'Replacing';
   if (pod === undefined || pod.container.state === 'waiting') return 'Pending';
   if (isHealthy(member)) return isLearner ? 'Learner' : 'Ready';
-  return report === undefined && (listed?.name ?? '') === '' ? 'Joining' : 'Unhealthy';
+  // Without a quorum no list is confirmed, and a dead member is known only from the survivors' own.
+  return report === undefined && ((listed ?? member.entry)?.name ?? '') === ''
+    ? 'Joining'
+    : 'Unhealthy';
 }
 
 function endpointsOf({ cluster, settings, state }: PlanInput): ClientEndpoints {

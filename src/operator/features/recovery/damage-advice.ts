@@ -56,7 +56,8 @@ export function withSalvage(input: PlanInput, loss: Cause | undefined): Cause | 
   const { cluster, state } = input;
   const [first, ...others] = state.members.filter(({ damage, volume }) => damage && volume);
   if (!loss || !first || isReplica(cluster) || isInMemory(cluster)) return loss;
-  const steps = remediesFor(loss, ...salvageSteps(input, first, others));
+  const trouble: Cause = { reason: 'StoreDamaged', message: `${first.name} has a damaged store` };
+  const steps = remediesFor(trouble, ...salvageSteps(input, first, others));
   return { ...loss, remedies: [...(loss.remedies ?? []), ...steps] };
 }
 

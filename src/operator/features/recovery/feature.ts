@@ -2,6 +2,7 @@ import { AlarmType } from '../../../proto/generated/etcdserverpb.ts';
 import {
   acceptLossAnnotation,
   type DataLossStatus,
+  olderCopySuffix,
   type QuorumLossStatus,
   type RecoveryStatus,
   recoverAnnotation,
@@ -23,6 +24,7 @@ import { upgradeRemedy, withheldRecovery } from '../../core/unsupported-members.
 import { awaitQuorum } from '../../core/waits.ts';
 import type { Feature } from '../../feature.ts';
 import { disarm } from '../../member-client/member-actions.ts';
+import { describeCopy, newerBackupOf } from './copies.ts';
 import { withSalvage } from './damage-advice.ts';
 import { reportDamage } from './damage-report.ts';
 import { disarmAlarms } from './disarm-alarms.ts';
@@ -103,11 +105,17 @@ function recoveryStatusOf(input: PlanInput, now: string): RecoveryStatus | undef
 function recoveredJustNow({ cluster, state }: PlanInput, now: string): DataLossStatus | undefined {
   const loss = cluster.status?.recovery?.quorumLoss;
   if (loss?.phase !== 'Recovering' || state.leader === undefined) return undefined;
-  const { phase: _, since: __, ...remains } = loss;
+  const { phase: _, since: __, copies: ___, ...remains } = loss;
   const survivor = state.members.find(({ name }) => name === loss.survivor);
   const isAlone = state.list?.every(({ name }) => !loss.lostMembers.includes(name)) === true;
   if (!isAlone || survivor?.workload?.recovery !== loss.confirmation) return undefined;
-  return { ...remains, recoveredAt: now, isAccepted: false };
+  const newer = newerBackupOf(loss);
+  return {
+    ...remains,
+    ...(newer && { backedUpRevision: newer.revision }),
+    recoveredAt: now,
+    isAccepted: false,
+  };
 }
 
 /** Names the lost members and the command that recovers the cluster. */
@@ -141,15 +149,40 @@ function lossAdvice(input: PlanInput, loss: QuorumLossStatus): Cause {
       : upgradeRemedy(input);
     return withRemedies(lost(`, and it is not recovered yet: ${problem}`), remedy);
   }
+  const given = cluster.metadata.annotations[recoverAnnotation];
   const stale =
-    cluster.metadata.annotations[recoverAnnotation] === undefined
+    given === undefined || given === confirmation
       ? ''
       : `. The code in the annotation does not match ${survivor}'s current log`;
-  const command = settings.advice.annotate(cluster, recoverAnnotation, confirmation);
-  return withRemedies(lost(stale), {
-    action: `To recover from ${rest}`,
-    command,
-  });
+  const { copies = [] } = loss;
+  const left = copies.length > 1 ? `. What is left: ${copies.map(describeCopy).join(', ')}` : '';
+  return withRemedies(lost(left + stale), ...waysBack(input, loss, rest));
+}
+
+/** The way that loses least comes first. */
+function waysBack({ cluster, settings }: PlanInput, loss: QuorumLossStatus, rest: string) {
+  const confirm = (code: string) => settings.advice.annotate(cluster, recoverAnnotation, code);
+  const newer = newerBackupOf(loss);
+  if (newer === undefined) {
+    return [{ action: `To recover from ${rest}`, command: confirm(loss.confirmation) }];
+  }
+  return [
+    { action: `To restore ${newer.name}, which is the newest`, command: newer.restore ?? '' },
+    {
+      action: `To give its later writes up, and recover from ${rest}`,
+      command: confirm(loss.confirmation + olderCopySuffix),
+    },
+  ];
+}
+
+/** What the backup still holds after a recovery from an older copy. */
+function backedUpWrites({ backedUpRevision: revision }: DataLossStatus): string {
+  if (revision === undefined) return 'and there may have been none';
+  // The recovered cluster begins a history of its own, so `--latest` no longer leads there.
+  return (
+    `but the backups still hold the writes up to revision ${revision}. With --to-revision ${revision}, ` +
+    '"kubectl etcd restore" takes the whole cluster there, and "kubectl etcd rewind" one prefix'
+  );
 }
 
 function costOf(input: PlanInput, loss: DataLossStatus): Cause {
@@ -159,7 +192,7 @@ function costOf(input: PlanInput, loss: DataLossStatus): Cause {
   const what =
     `at ${recoveredAt} the cluster was recovered from ${survivor} at revision ` +
     `${revision}; any later write that only ${lostMembers.join(' or ')} had is lost, ` +
-    `and there may have been none${kept}. ${clientNotice(input, loss)}`;
+    `${backedUpWrites(loss)}${kept}. ${clientNotice(input, loss)}`;
   const cost: Cause = { reason: 'QuorumRecovered', message: what };
   const command = settings.advice.annotate(cluster, acceptLossAnnotation, confirmation);
   return loss.isAccepted ? cost : withRemedies(cost, { action: 'To acknowledge this', command });

@@ -10,8 +10,16 @@ import {
   streamOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import { doing, formed, settled } from '../../../../test/support/operator/reconcile-rows.ts';
+import {
+  backupOf,
+  historyOf,
+  scheduleWith,
+} from '../../../../test/support/operator/stored-backups.ts';
+import { readEtcdBackup } from '../../api/backup/etcd-backup.ts';
+import { readEtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import { acceptLossAnnotation, recoverAnnotation } from '../../api/cluster/recovery.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { ObservedBackups } from '../../core/observed/backup.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
 import { reconcile } from '../../reconcile.ts';
 
@@ -33,6 +41,7 @@ type Given = {
   readonly laterMs?: number;
   readonly lastIndex?: number;
   readonly isConfirmed?: boolean;
+  readonly backups?: ObservedBackups | undefined;
 };
 
 /** Runs one pass, starting from the status of `given.before`. */
@@ -50,7 +59,7 @@ function pass(members: Readonly<Record<string, MemberOptions>>, given: Given = {
       streamOf(name, BigInt(at + 1), 0n, { lastIndex }),
     ),
   });
-  return reconcile(inputOf(cluster, observed, startMs + laterMs));
+  return reconcile(inputOf(cluster, { ...observed, backups: given.backups }, startMs + laterMs));
 }
 
 function wordOf({ status }: ReconcileResult): string {
@@ -75,6 +84,79 @@ test('a lost quorum waits for a person, and the status has the command to type',
     assert.ok(message.endsWith(command), message);
   }
 });
+
+const clusterID = formed.status.clusterID;
+/** The survivor's revision, and the end of its log if it has applied all. */
+const [survived, applied] = [50, 100];
+
+function streamed(...histories: Parameters<typeof scheduleWith>[0]): ObservedBackups {
+  return { backups: [], schedules: [readEtcdBackupSchedule(scheduleWith(histories))] };
+}
+
+const ahead = { backups: streamed(historyOf(1, clusterID, survived + 20)), lastIndex: applied };
+const copiesIn = ({ status }: ReconcileResult) =>
+  status.recovery?.quorumLoss?.copies?.map(({ name }) => name);
+const phaseIn = ({ status }: ReconcileResult) => status.recovery?.quorumLoss?.phase;
+
+test('a backup that is ahead of the survivor is recommended, and the older copy needs a choice', () => {
+  const first = pass(two, ahead);
+  assert.deepEqual(copiesIn(first), ['EtcdBackupSchedule nightly', 'main-1']);
+  assert.deepEqual(
+    first.status.remedies?.map(({ command }) => command.replace(/.*=/, '')),
+    ['kubectl etcd restore -n db main --latest', `${wordOf(first)}-older`],
+  );
+  const confirmed = (code: string, more: Given = {}) =>
+    phaseIn(
+      pass(two, { ...ahead, before: first, annotations: { [recoverAnnotation]: code }, ...more }),
+    );
+  assert.equal(confirmed(wordOf(first)), 'WaitingForConfirmation');
+  assert.equal(confirmed(wordOf(first), { backups: undefined }), 'WaitingForConfirmation');
+  assert.equal(confirmed(`${wordOf(first)}-older`), 'Recovering');
+});
+
+test("a backup's late report does not stop a recovery that has begun", () => {
+  const annotations = { [recoverAnnotation]: wordOf(pass(two, { lastIndex: applied })) };
+  const before = pass(two, { annotations, lastIndex: applied });
+  const later = pass(two, { ...ahead, before, annotations });
+  assert.deepEqual([phaseIn(later), copiesIn(later)?.length], ['Recovering', 2]);
+});
+
+test('an automatic recovery goes ahead, and then names the writes that the backup holds', () => {
+  const cluster = clusterOf({ size: 3, recovery: { quorumLoss: { policy: 'Automatic' } } }, formed);
+  const first = pass(two, { ...ahead, cluster });
+  const before = pass(two, { ...ahead, cluster, before: first, laterMs: 200_000 });
+  assert.equal(phaseIn(before), 'Recovering');
+  const alone = { 'main-1': { workload: { recovery: wordOf(before) } } };
+  const message = messageOf(
+    pass(alone, { cluster, before, isConfirmed: true }),
+    'DataLossPossible',
+  );
+  assert.match(message, new RegExp(`backups still hold .* --to-revision ${survived + 20},`));
+  assert.doesNotMatch(message, /may have been none/);
+});
+
+const further = historyOf(1, clusterID, survived + 20);
+for (const [what, given] of [
+  ['is level with the survivor', { backups: streamed(historyOf(1, clusterID, survived)) }],
+  ["may end within the survivor's log", { ...ahead, lastIndex: applied + 20 }],
+  ['is of another cluster', { backups: streamed(historyOf(1, 'dd', survived + 20)) }],
+  [
+    'is of an earlier history, as before volumes were reverted',
+    {
+      backups: {
+        ...streamed(further, historyOf(2, clusterID, survived)),
+        backups: [readEtcdBackup(backupOf('old', further))],
+      },
+    },
+  ],
+] as const) {
+  test(`a backup that ${what} leaves the recovery as it is`, () => {
+    const first = pass(two, { lastIndex: applied, ...given });
+    const annotations = { [recoverAnnotation]: wordOf(first) };
+    const result = pass(two, { lastIndex: applied, ...given, annotations });
+    assert.deepEqual([copiesIn(first)?.[0], phaseIn(result)], ['main-1', 'Recovering']);
+  });
+}
 
 test('a learner is restarted as the survivor only with the log that was confirmed', () => {
   const learner = { ...isolated, listed: { isLearner: true }, report: { memberList: undefined } };

@@ -1,5 +1,6 @@
 import {
   defaultRecovery,
+  olderCopySuffix,
   type QuorumLossStatus,
   recoverAnnotation,
 } from '../../api/cluster/recovery.ts';
@@ -8,6 +9,7 @@ import { type ClusterState, hasQuorum, isInMemory, isLost } from '../../core/sta
 import type { PlanInput, StepInput } from '../../core/step.ts';
 import { withheldRecovery } from '../../core/unsupported-members.ts';
 import { contentHash } from '../../resources/content-hash.ts';
+import { copiesOf, newerBackupOf } from './copies.ts';
 import { type LostQuorum, lostQuorumOf } from './lost-quorum.ts';
 
 /** A permanently lost quorum and the state of its recovery. */
@@ -36,10 +38,15 @@ export function recoveryOf(input: PlanInput): Recovery | undefined {
   }
   const confirmation = confirmationOf(input, quorum);
   const since = isoSeconds(nowMs);
-  const loss: QuorumLossStatus =
+  const seen: QuorumLossStatus =
     before?.confirmation === confirmation
       ? before
       : { ...remainsOf(quorum, state), confirmation, since, phase: 'WaitingForConfirmation' };
+  // A stream may report its last changes only after the loss. An operator that has just started
+  // has not listed the backups yet.
+  const isKnown = input.observed.backups !== undefined || seen.copies === undefined;
+  const copies = isKnown ? copiesOf(input, quorum) : seen.copies;
+  const loss = { ...seen, copies: copies ?? [] };
   const phase = isWanted(input, loss) ? 'Recovering' : 'WaitingForConfirmation';
   return { loss: { ...loss, phase }, isCertain: true };
 }
@@ -76,7 +83,11 @@ function isWanted(input: PlanInput, loss: QuorumLossStatus): boolean {
   if (withheldRecovery(input) !== undefined) return false;
   const { policy, graceWindowMs } = (cluster.spec.recovery ?? defaultRecovery).quorumLoss;
   if (policy === 'Disabled' || !mayRestart(input, loss.survivor)) return false;
-  if (cluster.metadata.annotations[recoverAnnotation] === loss.confirmation) return true;
+  const given = cluster.metadata.annotations[recoverAnnotation];
+  if (given === loss.confirmation + olderCopySuffix) return true;
+  // Once members have stopped, a backup's late report must not leave the recovery half done.
+  const isNewest = newerBackupOf(loss) === undefined || loss.phase === 'Recovering';
+  if (given === loss.confirmation && isNewest) return true;
   return policy === 'Automatic' && nowMs - Date.parse(loss.since) >= graceWindowMs;
 }
 

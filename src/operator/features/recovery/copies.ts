@@ -1,0 +1,60 @@
+/** The copies of the data that are left after a lost quorum, and which of them is the newest. */
+
+import type { DataCopy, QuorumLossStatus } from '../../api/cluster/recovery.ts';
+import { isReplica } from '../../api/cluster/replica.ts';
+import { isoSeconds } from '../../api/conditions.ts';
+import { backupsOfOwnHistory } from '../../core/restore-advice.ts';
+import type { MemberState } from '../../core/state.ts';
+import type { PlanInput } from '../../core/step.ts';
+import type { LostQuorum } from './lost-quorum.ts';
+
+/**
+ * The recommended copy comes first. Only statuses are read, so no destination can delay a recovery.
+ * A replica gets what it lacks from its source, and is not ranked against backups.
+ */
+export function copiesOf(input: PlanInput, { best, others }: LostQuorum): DataCopy[] {
+  const { cluster, state, settings } = input;
+  const members = [best, ...others].flatMap((name) =>
+    state.members.filter((one) => one.name === name),
+  );
+  const backups = (isReplica(cluster) ? [] : backupsOfOwnHistory(input)).map(
+    ({ name, history, flags }): DataCopy => ({
+      name,
+      revision: history.revision,
+      time: isoSeconds(Date.parse(history.time) || 0),
+      restore: settings.advice.restore(cluster, flags),
+    }),
+  );
+  const reach = reachOf(members[0]);
+  return [
+    ...backups.filter(({ revision }) => revision > reach),
+    ...members.map((member) => memberCopy(input, member)),
+    ...backups.filter(({ revision }) => revision <= reach),
+  ];
+}
+
+/** A recovery also applies the end of the survivor's log, where each entry may be one revision. */
+function reachOf(survivor: MemberState | undefined): number {
+  const { revision = 0, raftAppliedIndex = 0 } = survivor?.report ?? {};
+  return revision + Math.max(0, (survivor?.logEnd?.index ?? 0) - raftAppliedIndex);
+}
+
+/** A member knows no time of its last write, so this is when it stopped being ready, or now. */
+function memberCopy({ cluster, nowMs }: PlanInput, { name, report }: MemberState): DataCopy {
+  const { members = [], recovery } = cluster.status ?? {};
+  const known = recovery?.quorumLoss?.copies?.find((one) => one.name === name);
+  const recorded = members.find((one) => one.name === name);
+  const since = recorded?.phase === 'Ready' ? undefined : recorded?.lastTransitionTime;
+  const time = known?.time ?? since ?? isoSeconds(nowMs);
+  return { name, revision: report?.revision ?? 0, time };
+}
+
+/** The backup that has writes which the survivor lacks, if there is one. */
+export function newerBackupOf({ copies }: Pick<QuorumLossStatus, 'copies'>): DataCopy | undefined {
+  return copies?.[0]?.restore === undefined ? undefined : copies[0];
+}
+
+/** Such as `EtcdBackupSchedule nightly (revision 90 of 2026-12-23T13:00:00Z)`. */
+export function describeCopy({ name, revision, time }: DataCopy): string {
+  return `${name} (revision ${revision} of ${time})`;
+}
