@@ -95,6 +95,8 @@ export type OfHistory = {
   readonly mark?: Mark;
   /** Where the cluster ran (base/reports/backup-site.ts). */
   readonly site?: string | undefined;
+  /** The defaults that the cluster started with (base/reports/protections.ts). */
+  readonly protections?: string | undefined;
   /** The public keys that its files are encrypted to. */
   readonly recipients?: readonly string[];
 };

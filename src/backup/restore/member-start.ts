@@ -67,6 +67,8 @@ export type RestoreResult = {
   readonly bumpedRevision?: number;
   /** Known only when the snapshot alone, or one prefix, was restored. */
   readonly keys?: number;
+  /** The defaults that the data's cluster started with (base/reports/protections.ts). */
+  readonly protections?: string | undefined;
   readonly warning?: string | undefined;
   /** A history with later data, if the newest data of another was restored. */
   readonly later?:

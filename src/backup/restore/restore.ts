@@ -1,3 +1,4 @@
+import { maybeProtections } from '../../base/reports/protections.ts';
 import { revisionBump, timedBumpVariable } from '../../base/revision-bump.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
@@ -186,9 +187,16 @@ async function restoreMember(
     ...(bump.amount > 0 && { bumpedRevision: revision + bump.amount }),
     ...(plan.toRevision === undefined && !hasNoFigures && { keys }),
     ...(movedKeys !== undefined && { keys: movedKeys }),
+    protections: protectionsOf(choice.history),
     warning: [...choice.warnings, ...access.warnings, ...bump.warnings].join('; ') || undefined,
     later: later && { history: later.id, clusterID: later.clusterId, revision: later.end },
   };
+}
+
+/** A backup that was made by hand, or by an earlier release, lacks the record of the others. */
+function protectionsOf({ backups, series }: Choice['history']): string | undefined {
+  const all = [...backups, ...series].map(({ metadata }) => maybeProtections(metadata.protections));
+  return all.findLast((record) => record !== undefined);
 }
 
 export type Chosen = {

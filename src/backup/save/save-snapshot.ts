@@ -161,6 +161,7 @@ async function storeSnapshot(work: Work, opened: Opened, saving: Saving): Promis
     const unwritten: BackupMetadata = {
       ...(recipients.length > 0 ? { format: 2, ...about, recipients } : { format: 1, ...about }),
       ...{ bytes: snapshot.bytes, sha256: '', mark: seen.mark, site: work.site },
+      protections: work.protections,
       ...(isBehind && { isBehind }),
       ...(request !== '' && { request }),
     };

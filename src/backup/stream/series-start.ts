@@ -68,7 +68,8 @@ export async function startSeries(
     isUnchecked: resumed !== undefined && (last?.metadata.access?.checkedRevision ?? 0) < revision,
   };
   if (last !== undefined && resumed !== undefined && canResume(work, last, revision)) {
-    const metadata = { ...last.metadata, history: history.id, mark: seen.mark, site: work.site };
+    const { site, protections = last.metadata.protections } = work;
+    const metadata = { ...last.metadata, history: history.id, mark: seen.mark, site, protections };
     await work.store.removeUnfinished(last.name);
     return { ...start, name: last.name, metadata, position: resumed, fromMs: endOf(last).atMs };
   }
@@ -103,7 +104,7 @@ function canResume({ clock, encryption }: Work, series: Series, revision: number
 }
 
 async function createSeries(
-  { store, clock, encryption, site, stop }: Work,
+  { store, clock, encryption, site, protections, stop }: Work,
   { id: history, clusterId }: History,
   { mark }: MemberProbe,
   about: Pick<SeriesMetadata, 'firstRevision' | 'base' | 'reason'>,
@@ -125,6 +126,7 @@ async function createSeries(
       ...complete,
       mark,
       site,
+      protections,
     };
     // The clock may repeat a second, and files of that second may have lost their metadata.
     const isFree = !names.some((one) => one.startsWith(`${name}.`));

@@ -1,6 +1,7 @@
 import { type Clock, systemClock } from '../../base/clock.ts';
 import type { Progress } from '../../base/progress.ts';
 import { maybeSite, siteVariable } from '../../base/reports/backup-site.ts';
+import { maybeProtections, protectionsVariable } from '../../base/reports/protections.ts';
 import type { Call } from '../../command-support/session/command.ts';
 import { removeAbandonedScratch } from '../../etcd/storage/file-system/scratch-folder.ts';
 import { machine } from '../destination/claim.ts';
@@ -19,6 +20,8 @@ export type Work = {
   readonly machine: string;
   /** Where the cluster runs (base/reports/backup-site.ts). */
   readonly site?: string | undefined;
+  /** The defaults that the cluster started with (base/reports/protections.ts). */
+  readonly protections?: string | undefined;
   readonly stop: AbortSignal;
   readonly progress: Progress;
   /** Prints a line of the result. */
@@ -45,6 +48,7 @@ export async function doWork<S extends Store | undefined>(
     await run({
       ...{ store, encryption, scratch, clock: systemClock, machine: machine(), stop, progress },
       site: maybeSite(call.session.environment[siteVariable]),
+      protections: maybeProtections(call.session.environment[protectionsVariable]),
       print: hiding((line) => output.lines([line])),
       say: hiding((line) => output.complaint(line)),
     });

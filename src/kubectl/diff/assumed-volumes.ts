@@ -41,8 +41,10 @@ export function withVolumeChange(
       return changed({ isOwned: action.isOwned });
     case 'label-volume':
       return changed({ added: addedRecord(cluster.spec.storageSpec) });
-    case 'mark-volume':
-      return changed({ hasPeerTls: action.hasPeerTls });
+    case 'mark-volume': {
+      const { hasPeerTls, protections } = action;
+      return changed(protections === undefined ? { hasPeerTls } : { protections });
+    }
     case 'retain-volume': {
       const { keptUntilMs: _, ...volume } = volumes.find((one) => !isOther(one)) ?? found;
       const end = action.until ? { keptUntilMs: Date.parse(action.until) } : { isOwned: false };
@@ -57,10 +59,13 @@ export function withVolumeChange(
     case 'delete-volume':
       return { volumes: volumes.filter(isOther) };
     case 'adopt-volume': {
-      const { clusterUid: origin = '', hasPeerTls } =
-        keptVolumes.find((one) => !isOther(one)) ?? {};
+      const {
+        clusterUid: origin = '',
+        hasPeerTls,
+        protections,
+      } = keptVolumes.find((one) => !isOther(one)) ?? {};
       return {
-        volumes: [...volumes, { ...found, origin, hasPeerTls }],
+        volumes: [...volumes, { ...found, origin, hasPeerTls, protections }],
         keptVolumes: keptVolumes.filter(isOther),
         takenNames: takenNames.filter((taken) => taken !== memberName),
       };

@@ -63,7 +63,11 @@ export type PlatformAction =
   /** Gives a claim the manifest's labels and annotations. */
   | ({ readonly kind: 'label-volume' } & VolumeNamed)
   /** Records on a claim whether its member has the default peer TLS. */
-  | ({ readonly kind: 'mark-volume'; readonly hasPeerTls: boolean } & VolumeNamed)
+  | ({
+      readonly kind: 'mark-volume';
+      readonly hasPeerTls?: boolean;
+      readonly protections?: string;
+    } & VolumeNamed)
   /** Makes an earlier cluster's volume one of this cluster's, data and all. */
   | ({ readonly kind: 'adopt-volume' } & VolumeNamed)
   /**

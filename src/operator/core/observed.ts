@@ -182,6 +182,8 @@ export type ObservedPod = {
   readonly restoreRefusal?: RestoreRefusal | undefined;
   /** What was restored before its first start; undefined until that is done. */
   readonly restored?: RestoredStatus | undefined;
+  /** That backup's record of base/reports/protections.ts. */
+  readonly restoredProtections?: string | undefined;
   /** Whether a restart on an empty disk would found a cluster, even if the workload has settled. */
   readonly isFounder: boolean;
   /** The time of the last `refresh-instance`, or 0. Absent if it sees a changed Secret at once. */

@@ -12,7 +12,11 @@ import { shortened } from '../../base/text/shortened.ts';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { omitUndefined } from '../api/schema.ts';
 import { findingText } from '../core/observed/failover.ts';
-import { type ReplacedVolume, readRestored } from '../core/observed/restore.ts';
+import {
+  type ReplacedVolume,
+  readRestored,
+  readRestoredProtections,
+} from '../core/observed/restore.ts';
 import { type KeptVolume, type ObservedVolume, resizeFailureIn } from '../core/observed/storage.ts';
 import type { ObservedPod, ObservedWorkload } from '../core/observed.ts';
 import { providedSize } from '../core/template/volume-growth.ts';
@@ -113,14 +117,18 @@ export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
     ...omitUndefined({ modification: modificationOf(claim) }),
     ...awaitedOf(claim),
     added: claim.metadata?.annotations?.[annotationKeys.added] ?? '',
-    hasPeerTls: hasPeerTls(claim),
+    ...marksOf(claim),
     hasGrown: claim.metadata?.annotations?.[annotationKeys.grown] === 'true',
     refusedSize: readRefusedSize(claim.metadata?.annotations?.[annotationKeys.refusedSize]),
   };
 }
 
-function hasPeerTls({ metadata }: V1PersistentVolumeClaim): boolean {
-  return metadata?.annotations?.[annotationKeys.peerTls] === 'true';
+function marksOf({ metadata }: V1PersistentVolumeClaim) {
+  const { annotations = {} } = metadata ?? {};
+  return {
+    hasPeerTls: annotations[annotationKeys.peerTls] === 'true',
+    protections: annotations[annotationKeys.protections] ?? '',
+  };
 }
 
 /** A claim with a data source, or an adopted one, may be about to get data and never counts. */
@@ -200,7 +208,7 @@ export function readKeptVolumes(
       (one) => !belongsTo(cluster, one) && one.metadata?.labels?.[labelKeys.member] === memberName,
     );
     const { name = '', uid: id = '' } = claim.metadata ?? {};
-    return [{ memberName, name, id, clusterUid, isInUse, hasPeerTls: hasPeerTls(claim) }];
+    return [{ memberName, name, id, clusterUid, isInUse, ...marksOf(claim) }];
   });
 }
 
@@ -273,7 +281,10 @@ export function readPod(pod: V1Pod, isNodeGone: boolean, container = containerNa
     lastEnd: ended === undefined ? '' : `${ended.reason} (exit code ${ended.exitCode})`,
     ...(ended?.finishedAt && { endedMs: toMs(ended.finishedAt) }),
     ...(before && !restored && { restoringSinceMs: toMs(pod.metadata?.creationTimestamp) }),
-    ...(result && { restored: withClaimLocation(result, pod) }),
+    ...(result && {
+      restored: withClaimLocation(result, pod),
+      ...omitUndefined({ restoredProtections: readRestoredProtections(restored.message) }),
+    }),
     isFounder: pod.metadata?.annotations?.[annotationKeys.initialClusterState] === 'new',
     refreshedMs: Number(pod.metadata?.annotations?.[annotationKeys.refreshed]) || 0,
     isGated: pod.spec?.schedulingGates?.some(({ name }) => name === freshVolumeGate) === true,

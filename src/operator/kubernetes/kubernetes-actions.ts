@@ -185,7 +185,12 @@ export class KubernetesActions {
           addedPatch(cluster.spec.storageSpec, known?.annotations?.[annotationKeys.added]),
         );
       case 'mark-volume':
-        return await patch({ annotations: { [annotationKeys.peerTls]: `${action.hasPeerTls}` } });
+        return await patch({
+          annotations: omitUndefined({
+            [annotationKeys.peerTls]: action.hasPeerTls?.toString(),
+            [annotationKeys.protections]: action.protections,
+          }),
+        });
       case 'adopt-volume': {
         const origin = known?.labels?.[labelKeys.clusterUid];
         if (known?.uid !== uid || origin === undefined || origin === cluster.metadata.uid) return;

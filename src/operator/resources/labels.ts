@@ -74,6 +74,8 @@ export const annotationKeys = Object.freeze({
   added: 'etcd-ts.dev/added',
   /** `true` on a claim whose member has peer TLS without `tls.peer` in the manifest. */
   peerTls: 'etcd-ts.dev/peer-tls',
+  /** On a claim: the protective defaults that its cluster started with. */
+  protections: 'etcd-ts.dev/protections',
   /** `true` on a claim that the operator has made larger. */
   grown: 'etcd-ts.dev/grown',
   /** On the retained claim of a damaged member: its finding. */

@@ -1,11 +1,15 @@
 /** One request for the newest data, through rebuilds, a drill, an empty destination and a full disk. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import type { OfHistory } from '../../../src/backup/destination/record.ts';
 import { siteVariable } from '../../../src/base/reports/backup-site.ts';
+import { protectionsVariable } from '../../../src/base/reports/protections.ts';
 import { maybeParseRefusal } from '../../../src/base/reports/restore-refusal.ts';
 import { maybeParseSuccessorReport } from '../../../src/base/reports/successor-report.ts';
 import { timedBumpVariable } from '../../../src/base/revision-bump.ts';
+import { readRestoredProtections } from '../../../src/operator/core/observed/restore.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
@@ -16,11 +20,15 @@ import { startStream, untilWritten } from './streamed-writes.ts';
 const skip = missingPeers('etcdctl');
 
 /** Runs the commands of the operator's pods, each for a site. */
-function sites(t: TestContext) {
+function sites(t: TestContext, writerEnv: Record<string, string> = {}) {
   const world = new DbWorld(t);
   const [place, resultFile] = [world.path('backups'), world.path('result')];
   const backup = async (site: string, verb: string, ...flags: readonly string[]) => {
-    const env = { [siteVariable]: site, [timedBumpVariable]: 'true' };
+    const env = {
+      [siteVariable]: site,
+      [timedBumpVariable]: 'true',
+      ...(verb === 'save' && writerEnv),
+    };
     await using command = new RunningCommand(etcdTs, ['backup', verb, place, ...flags], { env });
     return { code: await command.ended(), output: command.output };
   };
@@ -166,4 +174,23 @@ test('a restore without flags has the streamed writes, and ends older watches', 
   await world.start(member);
   assert.match(await world.etcdctl(member, 'get', 'orders'), /streamed/);
   await assert.rejects(world.etcdctl(member, 'watch', 'orders', '--rev=3'), /compacted/);
+});
+
+test("a rebuild learns its data's protective defaults, and its term does not fall", {
+  skip,
+}, async (t) => {
+  const writerEnv: Record<string, string> = {};
+  const { place, rebuild } = sites(t, writerEnv);
+  await (await rebuild('db/main', '--allow-empty')).live('1');
+  const older = await rebuild('db/main');
+  assert.equal(readRestoredProtections(older.result), undefined);
+  writerEnv[protectionsVariable] = 'network-policy';
+  await older.live('2');
+  assert.equal(readRestoredProtections((await rebuild('db/main')).result), 'network-policy');
+  const terms = readdirSync(place)
+    .filter((name) => /-rev-.*\.json$/.test(name))
+    .map(
+      (name) => (JSON.parse(readFileSync(join(place, name), 'utf8')) as OfHistory).mark?.term ?? 0,
+    );
+  assert.ok(Math.max(...terms) > 1_000, terms.join());
 });

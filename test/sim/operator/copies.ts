@@ -33,5 +33,6 @@ export function prefersBackup(world: World): boolean {
 export function confirmOlderCopy(world: World, [code = '']: readonly string[]): boolean {
   const given = world.cluster.metadata.annotations[recoverAnnotation];
   if (prefersBackup(world) || given === code + olderCopySuffix) return false;
-  return world.annotate(recoverAnnotation, given === code ? code + olderCopySuffix : code);
+  world.annotate(recoverAnnotation, given === code ? code + olderCopySuffix : code);
+  return true;
 }

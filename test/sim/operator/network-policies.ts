@@ -66,7 +66,7 @@ export class NetworkPolicies {
         world.cluster = { ...world.cluster, status };
         // Just after a recreation the peer Service is gone too, and only retained volumes are left.
         if (status.clusterID && !world.objects.has('Service/main-peer'))
-          this.#hasStartedEmpty = false;
+          this.#hasStartedEmpty = this.#isOnClaims;
       },
     };
     const [name, change] = pick(random, Object.entries(changes));
@@ -77,8 +77,12 @@ export class NetworkPolicies {
 
   /** A recreated cluster is one on retained volumes, unless a backup has brought its status back. */
   noteRecreation(): void {
-    this.#hasStartedEmpty = this.#world.cluster.status?.network?.startedEmpty === true;
+    this.#hasStartedEmpty = this.#world.cluster.status?.network?.startedEmpty ?? this.#isOnClaims;
     this.#isExempt = true;
+  }
+
+  get #isOnClaims(): boolean {
+    return [...this.#world.volumes.values()].some((one) => one.protections && !one.retained);
   }
 
   /** Looks at the world after each change, since a write may be judged minutes after its cause. */
@@ -87,7 +91,8 @@ export class NetworkPolicies {
     const { cluster, workloads, pods, auth } = this.#world;
     const { spec } = cluster;
     const [founder] = workloads.values();
-    if (founder) this.#hasStartedEmpty ??= founder.restore === undefined;
+    // The model's backups count as those of a cluster that had the policy.
+    if (founder) this.#hasStartedEmpty ??= cluster.spec.replica === undefined;
     const isAsked =
       spec.auth?.enabled === true || (spec.service?.type ?? 'ClusterIP') !== 'ClusterIP';
     this.#isExempt ||=
@@ -111,6 +116,8 @@ export class NetworkPolicies {
   checkGoal(): void {
     if (this.#random === undefined) return;
     const { cluster, auth, objects } = this.#world;
+    if (this.#hasStartedEmpty && !this.#world.isMemory())
+      assert.ok(this.#isOnClaims, 'no claim has the record');
     const admitted = this.#admitted(2379);
     assert.equal(cluster.status?.network?.admits === 'Everyone', admitted.includes('stranger'));
     if (objects.has('NetworkPolicy/main.default')) {

@@ -67,6 +67,7 @@ export type Volume = {
   replaces: string | undefined;
   isOwned?: boolean;
   hasPeerTls?: boolean;
+  protections?: string;
   className?: string | undefined;
   /** Set once the claim is bound. */
   selectedNode?: string;

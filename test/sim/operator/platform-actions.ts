@@ -154,7 +154,8 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
     case 'modify-volume':
       return;
     case 'mark-volume':
-      volume.hasPeerTls = action.hasPeerTls;
+      if (action.hasPeerTls !== undefined) volume.hasPeerTls = action.hasPeerTls;
+      if (action.protections !== undefined) volume.protections = action.protections;
       return;
     case 'own-volume':
       volume.isOwned = action.isOwned;

@@ -239,11 +239,21 @@ function observe(world: World): PlatformObserved {
     volumes: ours.map(([name, one]) => observedVolume(world, name, one)),
     pods: [...world.pods].map(([name, one]) => observedPod(world, name, one)),
     takenNames: earlier.map(([name]) => name),
-    keptVolumes: earlier.flatMap(([memberName, { id, retained, hasPeerTls }]) => {
+    keptVolumes: earlier.flatMap(([memberName, { id, retained, hasPeerTls, protections }]) => {
       const name = `data-${memberName}`;
       return retained
         ? []
-        : [{ memberName, name, id, clusterUid: 'earlier', isInUse: false, hasPeerTls }];
+        : [
+            {
+              memberName,
+              name,
+              id,
+              clusterUid: 'earlier',
+              isInUse: false,
+              hasPeerTls,
+              protections,
+            },
+          ];
     }),
     replacedVolumes: [...world.aside].map(([name, { memberName, clusterId, volume }]) => {
       return { memberName, name, id: volume.id, clusterId, removal: `rm ${clusterId}` };
@@ -318,6 +328,7 @@ function observedVolume(world: World, memberName: string, volume: Volume): Obser
     isRetained: retained,
     isOwned: volume.isOwned,
     hasPeerTls: volume.hasPeerTls === true,
+    protections: world.isMemory() ? undefined : (volume.protections ?? ''),
     bytes: world.isMemory() ? undefined : bytes,
     refusedSize: undefined,
     ...(keptUntilMs !== undefined && { keptUntilMs }),

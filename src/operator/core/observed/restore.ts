@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import type { HistorySummary } from '../../../base/reports/history-summary.ts';
+import { maybeProtections } from '../../../base/reports/protections.ts';
 import type { RestoredStatus } from '../../api/etcd-cluster.ts';
 import { omitUndefined } from '../../api/schema.ts';
 import { maybeJson } from '../../resources/json-text.ts';
@@ -78,4 +79,9 @@ export function readRestored(text: string | undefined): RestoredStatus | undefin
   const result = restoreResult.safeParse(maybeJson(text)).data ?? {};
   const { clusterId = '', beganEmpty, ...rest } = result;
   return beganEmpty ? undefined : { ...omitUndefined(rest), clusterID: clusterId };
+}
+
+/** The part of that result which the status does not keep. */
+export function readRestoredProtections(text: string | undefined): string | undefined {
+  return maybeProtections((maybeJson(text) as { protections?: unknown } | undefined)?.protections);
 }

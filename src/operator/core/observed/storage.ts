@@ -31,6 +31,8 @@ export type ObservedVolume = {
   readonly added?: string;
   /** Whether a claim is marked as that of a member with the default peer TLS; absent for others. */
   readonly hasPeerTls?: boolean | undefined;
+  /** A claim's record of base/reports/protections.ts, '' for none; absent for other volumes. */
+  readonly protections?: string | undefined;
   /** Whether the operator has expanded the volume. */
   readonly hasGrown?: boolean | undefined;
   /** Why the driver fails to expand the volume; '' if nothing is wrong. */
@@ -80,4 +82,5 @@ export type KeptVolume = {
   /** A workload or process of that cluster is still there. */
   readonly isInUse: boolean;
   readonly hasPeerTls?: boolean | undefined;
+  readonly protections?: string | undefined;
 };

@@ -7,6 +7,7 @@ import type {
   V1JobSpec,
 } from '@kubernetes/client-node';
 import { unencryptedVariable } from '../../../base/reports/backup-site.ts';
+import { protections, protectionsVariable } from '../../../base/reports/protections.ts';
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import { apiVersion, type EtcdCluster } from '../../api/etcd-cluster.ts';
@@ -173,6 +174,8 @@ function writerPod(
   // A schedule must go on saving after its encryption is removed.
   const isPlain = encryption === undefined && mayLackKey !== true;
   const plain = isPlain ? [{ name: unencryptedVariable, value: 'true' }] : [];
+  const isClosed = source.cluster.status?.network?.startedEmpty === true;
+  const record = isClosed ? [{ name: protectionsVariable, value: protections.networkPolicy }] : [];
   const target = [...place.flags, ...place.writeFlags, place.location].map(literal);
   return backupPod(source.cluster, place, {
     ...work,
@@ -180,7 +183,14 @@ function writerPod(
     image: source.image,
     settings,
     args: [...work.args, ...encrypting, ...target],
-    env: [...(work.env ?? []), ...access.env, siteEnv(source.cluster), ...fromSecret, ...plain],
+    env: [
+      ...(work.env ?? []),
+      ...access.env,
+      siteEnv(source.cluster),
+      ...fromSecret,
+      ...plain,
+      ...record,
+    ],
   });
 }
 

@@ -126,7 +126,6 @@ const unchanged: Readonly<Record<string, Partial<Scene>>> = {
   clientCertAuth: { spec: certificates },
   'an exposed Service': { spec: { service: { type: 'NodePort' } } },
   'the opt-out': { spec: { networkPolicy: { enabled: false } } },
-  'a restore': { spec: { bootstrap: { restore } } },
   'a source': { spec: { replica: { source: { endpoints: ['http://source:2379'] } } } },
   'a takeover': { spec: { bootstrap: { adopt: { statefulSetRef: { name: 'old' } } } } },
   'retained volumes': { more: { keptVolumes: [kept] } },
@@ -155,9 +154,30 @@ test('settings that let any client in do not lift the default', () => {
     assert.equal(new Scene(spec).settle().admitted(), insiders, JSON.stringify(spec));
 });
 
-test('a restore that is asked for before the first member takes the policy back', () => {
-  const scene = new Scene().settle().change({ spec: { bootstrap: { restore } } });
-  assert.equal(scene.start().admitted(), everyone);
+test('a source that is given before the first member takes the policy back', () => {
+  const replica = { source: { endpoints: ['http://source:2379'] } };
+  assert.equal(new Scene().settle().change({ spec: { replica } }).start().admitted(), everyone);
+});
+
+test('a restore is closed before its first pod, and opens only for data without the record', () => {
+  const restoring = () => new Scene({ bootstrap: { restore } }).settle();
+  const restored = { backup: 'pvc://backups/a', clusterID: 'c1' };
+  assert.equal(restoring().admitted(), insiders);
+  const recorded = { restored, restoredProtections: 'a-later-one,network-policy' };
+  assert.equal(restoring().start({ pod: recorded }).start().admitted(), insiders);
+  assert.equal(restoring().start({ pod: { restored } }).start().admitted(), everyone);
+});
+
+test('claims get the record, and a cluster that is made again on them is closed again', () => {
+  const scene = Scene.running().start({ volume: { protections: '' } });
+  const [mark] = scene.pass().actions;
+  assert.ok(mark?.kind === 'mark-volume');
+  const again = new Scene().change({
+    more: { keptVolumes: [{ ...kept, protections: mark.protections }] },
+  });
+  assert.equal(again.admitted(), insiders);
+  const marked = { volume: { protections: mark.protections } };
+  assert.deepEqual(scene.start(marked).pass().actions, []);
 });
 
 test('an allowed empty start is closed, unless the founder finds a backup after all', () => {

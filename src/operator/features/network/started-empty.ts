@@ -1,27 +1,48 @@
+import { hasProtection, protections } from '../../../base/reports/protections.ts';
+import { volumeNamed } from '../../core/action.ts';
 import { bootstrapSource } from '../../core/active-restore.ts';
-import type { PlanInput } from '../../core/step.ts';
+import { isBackingOff } from '../../core/refusals.ts';
+import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 import { annotationKeys } from '../../resources/labels.ts';
 
 /**
- * Whether this operator saw the cluster start without data. Data from anywhere else may have
- * clients in other namespaces already. The answer is final once a member exists. The status and
- * the peer Service both record it, and either is enough.
+ * Whether the cluster's data began empty under an operator with the default policy. Other data may
+ * have clients in other namespaces already. The answer is final once the cluster has formed. The
+ * status, the peer Service and the claims all record it, and any of them is enough.
  */
 export function hasStartedEmpty({ cluster, observed, settings, state }: PlanInput): boolean {
   const { spec, status } = cluster;
+  const isMarked = (volume: { readonly protections?: string | undefined }): boolean =>
+    hasProtection(volume.protections, 'networkPolicy');
   const isRecorded =
     status?.network?.startedEmpty ??
-    observed.objects.some(
-      ({ content }) => content?.metadata?.annotations?.[annotationKeys.startedEmpty] === 'true',
-    );
+    (observed.volumes.some(isMarked) ||
+      observed.objects.some(
+        ({ content }) => content?.metadata?.annotations?.[annotationKeys.startedEmpty] === 'true',
+      ));
   if (!settings.runsInPod || status?.clusterID) return isRecorded;
-  const source = bootstrapSource(cluster);
   if (!state.hasFormed && observed.workloads.length === 0) {
-    const hasData = spec.bootstrap?.adopt !== undefined || observed.keptVolumes.length > 0;
-    return !hasData && (source === undefined || source.allowsEmpty === true);
+    const earlier = [...observed.keptVolumes, ...observed.volumes.filter(({ origin }) => origin)];
+    if (earlier.length > 0) return earlier.some(isMarked);
+    // A restore is closed until its result says that the backup lacks the record.
+    return spec.bootstrap?.adopt === undefined && spec.replica === undefined;
   }
-  if (!source?.allowsEmpty || spec.restore) return isRecorded;
-  // An empty start is allowed after the founder has found no backup, and one may turn up after all.
-  const hasRestored = observed.pods.some(({ restored }) => restored !== undefined);
-  return !hasRestored && (isRecorded || !state.hasFormed);
+  if (bootstrapSource(cluster) === undefined || spec.restore) return isRecorded;
+  const founder = observed.pods.find(({ restored }) => restored?.backup !== undefined);
+  return founder ? hasProtection(founder.restoredProtections, 'networkPolicy') : isRecorded;
 }
+
+/** Claims outlive the EtcdCluster, and tell its successor which defaults their data had. */
+export const recordProtections = subReconciler(
+  { order: 'Volumes', needs: ['disks'], isUnreported: true },
+  (input) => {
+    if (!input.settings.runsInPod) return proceed;
+    const wanted = hasStartedEmpty(input) ? protections.networkPolicy : '';
+    const actions = input.observed.volumes
+      .filter((one) => one.protections !== undefined && !one.isRetained && one.state !== 'deleting')
+      .filter((one) => hasProtection(one.protections, 'networkPolicy') !== (wanted !== ''))
+      .map((one) => ({ kind: 'mark-volume', ...volumeNamed(one), protections: wanted }) as const)
+      .filter((action) => !isBackingOff(input, action));
+    return act('TrackingVolumes', actions);
+  },
+);
