@@ -9,6 +9,7 @@ import { parseContents } from '../../../src/operator/features/ownership/volume-c
 import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { Compare_CompareTarget } from '../../../src/proto/generated/etcdserverpb.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
+import { MemberProcess } from '../../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a command of ours' : false;
@@ -170,7 +171,10 @@ test('a salvage loses no transaction that only the log has', { skip }, async (t)
     await member.kill('SIGKILL');
     const { code, stdout } = await salvage(`${dataDir}-new`);
     assert.equal(code, 0, stdout);
-    assert.match(stdout, /^changed: "k\/lost" is gone\nthe revision is now 1000000004,/m);
+    assert.match(
+      stdout,
+      /^changed: "k\/lost" is gone\nthe data ends at revision 4, and goes on at 1000000004,/m,
+    );
     renameSync(dataDir, `${dataDir}-old`);
     renameSync(`${dataDir}-new`, dataDir);
     await cluster.restart(member);
@@ -208,5 +212,47 @@ test("a salvage that loses root's record leaves a root for reset-root", { skip }
     writeFileSync(`${dataDir}-password`, 'new');
     await db('reset-root', dataDir, '--root-password-file', `${dataDir}-password`);
     await logIn('new');
+  });
+});
+
+test('a cluster whose only log has a hole goes on with exactly the writes that surgery names', {
+  skip,
+}, async (t) => {
+  await withCluster(t, { size: 3 }, async (cluster) => {
+    await putKeys(cluster, 50);
+    const members = [0, 1, 2].map((at) => cluster.member(at));
+    const [member] = members as [(typeof members)[0]];
+    const { dataDir } = member.config;
+    const cut = (output: string) => db('surgery', 'cut-log', dataDir, '--output', output);
+    await Promise.all(members.map((one) => one.kill('SIGKILL')));
+    assert.match((await cut(`${dataDir}-new`)).stderr, /the log has no hole/);
+    const wal = join(dataDir, 'member/wal');
+    const path = join(wal, readdirSync(wal).find((one) => one.endsWith('.wal')) ?? '');
+    const bytes = readFileSync(path);
+    const at = bytes.indexOf('v30v30');
+    writeFileSync(path, bytes.fill(0, at, at + 512));
+    assert.equal((await db('check', dataDir)).code, 2);
+    const { code, stdout, stderr } = await cut(`${dataDir}-new`);
+    assert.equal(code, 0, stdout + stderr);
+    const kept = Number(/the data ends at revision (\d+)/.exec(stdout)?.[1]);
+    assert.match(stdout, /^lost: log: every entry after index \d+; the hole is in /m);
+    renameSync(dataDir, `${dataDir}-old`);
+    renameSync(`${dataDir}-new`, dataDir);
+    const { config } = member;
+    const alone = new MemberProcess({
+      ...config,
+      flags: [...config.flags, '--force-new-cluster-once=a'],
+    });
+    t.after(() => alone.kill('SIGKILL'));
+    await cluster.restart(alone);
+    // A checkpoint may have saved writes from behind the hole. Revision 2 is the first put.
+    assert.ok(kept >= 31, stdout);
+    const revisions = (await allKeys(cluster)).map((line) => Number(line.split(' ')[1]));
+    assert.deepEqual(
+      revisions.toSorted((a, b) => a - b),
+      Array.from({ length: kept - 1 }, (_, i) => i + 2),
+    );
+    const { header } = await cluster.client(member).put('k/next', '');
+    assert.ok((header?.revision ?? 0) > 1_000_000_000);
   });
 });

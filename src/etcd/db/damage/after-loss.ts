@@ -1,4 +1,4 @@
-/** Finishes a salvaged store that has lost versions of keys. */
+/** Finishes a salvaged store that has lost versions of keys, or the end of its log. */
 import { revisionBump } from '../../../base/revision-bump.ts';
 import { plural } from '../../../base/text/plural.ts';
 import type { Flag } from '../../../command-line/flag-values.ts';
@@ -20,6 +20,9 @@ import { DbRefusal } from '../../storage/data-dir/refusal.ts';
 import { nodeDisk } from '../../storage/file-system/node-disk.ts';
 import type { ChangedKeys } from './changed-keys.ts';
 
+/** The folder of the output's log, and the data directory that it was copied from. */
+export type CopiedLog = { readonly wal: string; readonly member: DataDir };
+
 export const replayFlag: Flag = {
   name: 'replay-anyway',
   type: 'bool',
@@ -28,37 +31,37 @@ export const replayFlag: Flag = {
 
 /**
  * Applies the rest of the log, and then bumps the revision, as a quorum recovery does. Clients have
- * seen the lost versions, and only a compaction makes them list again. Returns the new revision.
+ * seen the lost versions, and only a compaction makes them list again. Returns the revision before the bump.
  *
  * The log comes first, because its transactions compare revisions from before the bump. All of it
  * is applied, since this member must be the only one from now on.
  */
 export async function finishAfterLoss(
   backend: Backend,
-  changed: ChangedKeys,
-  member: DataDir | undefined,
+  changed: ChangedKeys | undefined,
+  log: CopiedLog | undefined,
   replaysAnyway: boolean,
 ): Promise<number> {
   const revisionNow = (): number => Math.max(1, ...Object.values(backend.read(readRevisionMarks)));
   // If the newest versions are lost, the log's entries must still get the revisions that they had.
-  if (changed.lastRevision > revisionNow()) {
+  if (changed !== undefined && changed.lastRevision > revisionNow()) {
     backend.write((txn) => bumpRevision(txn, changed.lastRevision));
   }
-  if (member !== undefined && (await nodeDisk.exists(member.wal))) {
-    const tail = await readTail(member.wal, backend.read(readApplied), nodeDisk);
-    const isAffected = changed.count > 0 || !changed.isComplete;
+  if (log !== undefined) {
+    const tail = await readTail(log.wal, backend.read(readApplied), nodeDisk);
+    const isAffected = changed !== undefined && (changed.count > 0 || !changed.isComplete);
     if (isAffected && !replaysAnyway) refuseConditions(tail.entries);
     await replayLog(
       backend,
       { ...tail, commit: tail.entries.at(-1)?.index ?? 0 },
       {
         leaseTtlSecondsMin: leaseTtlSecondsMin(electionTimeoutMsDefault),
-        learnersMax: await readLearnersMax(member, nodeDisk),
+        learnersMax: await readLearnersMax(log.member, nodeDisk),
       },
     );
   }
-  const revision = revisionNow() + revisionBump;
-  backend.write((txn) => bumpRevision(txn, revision));
+  const revision = revisionNow();
+  backend.write((txn) => bumpRevision(txn, revision + revisionBump));
   await backend.checkpoint();
   return revision;
 }

@@ -2,8 +2,10 @@ import { lstat, mkdir, open, readdir, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { silentLog } from '../../../base/log.ts';
+import { revisionBump } from '../../../base/revision-bump.ts';
 import { plural } from '../../../base/text/plural.ts';
 import type { Flag } from '../../../command-line/flag-values.ts';
+import { readApplied } from '../../state/apply/applied-index.ts';
 import type { Backend, Bucket } from '../../storage/backend/backend.ts';
 import { openStore } from '../../storage/backend/checksums/open-store.ts';
 import { writeCheckpoint } from '../../storage/backend/lmdb/checkpoint-file.ts';
@@ -15,7 +17,7 @@ import {
   pageBytes,
 } from '../../storage/backend/lmdb/prepare-file.ts';
 import { partialMark } from '../../storage/backend/write-behind/commit-parts.ts';
-import { type DataDir, stagingName } from '../../storage/data-dir/data-dir.ts';
+import { stagingName } from '../../storage/data-dir/data-dir.ts';
 import { DbRefusal, ExitCode } from '../../storage/data-dir/refusal.ts';
 import { copyFile } from '../../storage/file-system/copy-file.ts';
 import { copyFolder, syncFolder } from '../../storage/file-system/copy-folder.ts';
@@ -28,9 +30,10 @@ import {
   parseMetaChoice,
   type StoreDir,
 } from '../store-dir.ts';
-import { finishAfterLoss, replayFlag } from './after-loss.ts';
+import { type CopiedLog, finishAfterLoss, replayFlag } from './after-loss.ts';
 import type { ChangedKeys } from './changed-keys.ts';
 import { checkDir, checkResult } from './check.ts';
+import { cutLog } from './cut-log.ts';
 import { Findings } from './findings.ts';
 import type { LmdbFile } from './lmdb-file.ts';
 import { LmdbReads, type SkippedElements } from './lmdb-reads.ts';
@@ -50,8 +53,8 @@ const skipFlag: Flag = {
   about: 'leave out what cannot be read, instead of refusing',
 };
 
-/** `revision` is the bumped one of a store that has lost versions. */
-type Outcome = SalvageResult & { readonly revision?: number };
+/** `keptRevision` is set if writes are lost: it is the last revision before the bump. */
+type Outcome = SalvageResult & { readonly keptRevision?: number };
 
 const rebuilding: SalvagePlan = { cleared: [], cut: undefined, rebuilds: true };
 
@@ -133,11 +136,23 @@ const rebuildDerived: DbCommand = {
   },
 };
 
+const cutLogCommand: DbCommand = {
+  name: 'surgery cut-log',
+  operands: 'DIR',
+  summary: 'a copy with the store and the log up to its first hole, at a raised revision',
+  operandCount: 1,
+  flags: rebuildDerived.flags,
+  run: async (call) => {
+    await salvageInto(call, rebuilding, true);
+  },
+};
+
 export const surgeryCommands: readonly DbCommand[] = [
   revertMeta,
   clearTable,
   clearPage,
   rebuildDerived,
+  cutLogCommand,
 ];
 
 function elementsOf(call: DbCall): SkippedElements['elements'] {
@@ -154,8 +169,9 @@ function wholeNumber(name: string, text: string): number {
   throw new DbRefusal(`${name} is a whole number, not ${JSON.stringify(text)}`);
 }
 
-async function salvageInto(call: DbCall, plan: SalvagePlan): Promise<void> {
-  await operate(call, parseMetaChoice(call.flags.text('meta')), async (file, state, member) => {
+async function salvageInto(call: DbCall, plan: SalvagePlan, cutsLog = false): Promise<void> {
+  await operate(call, parseMetaChoice(call.flags.text('meta')), async (file, state, log) => {
+    if (cutsLog && log === undefined) throw new DbRefusal('there is no log: give a data directory');
     const [meta] = file.metas;
     if (meta === undefined) throw new DbRefusal('no meta page can be read');
     const { cut } = plan;
@@ -168,9 +184,11 @@ async function salvageInto(call: DbCall, plan: SalvagePlan): Promise<void> {
         throw new DbRefusal(`page ${cut.page} holds no table data to clear`);
       }
       withoutSilentLoss(salvaged, call.flags.isOn('skip-damaged'), '--skip-damaged');
-      if (changed === undefined) return salvaged;
+      if (changed === undefined && !cutsLog) return salvaged;
+      const ofLog = cutsLog && log ? [await cutLog(log.wal, backend.read(readApplied))] : [];
       const replays = call.flags.isOn(replayFlag.name);
-      return { ...salvaged, revision: await finishAfterLoss(backend, changed, member, replays) };
+      const keptRevision = await finishAfterLoss(backend, changed, log, replays);
+      return { ...salvaged, losses: [...losses, ...ofLog], keptRevision };
     });
   });
 }
@@ -217,7 +235,7 @@ function isEmpty(record: Readonly<Record<string, number>>): boolean {
 async function operate(
   call: DbCall,
   choice: 'auto' | 'file' | 'checkpoint',
-  write: (file: LmdbFile, state: string, member?: DataDir) => Promise<Outcome | undefined>,
+  write: (file: LmdbFile, state: string, log?: CopiedLog) => Promise<Outcome | undefined>,
 ): Promise<void> {
   const output = call.flags.text('output');
   if (output === '') throw new DbRefusal('--output is needed: nothing is changed in place');
@@ -227,7 +245,10 @@ async function operate(
   try {
     const { file } = await openStateFile(dir.state, choice, new Findings());
     try {
-      salvaged = await write(file, await copyRest(dir, join(output, stagingName)), dir.member);
+      const state = await copyRest(dir, join(output, stagingName));
+      const [wal, { member }] = [join(output, stagingName, 'wal'), dir];
+      const log = member && (await nodeDisk.exists(wal)) ? { wal, member } : undefined;
+      salvaged = await write(file, state, log);
       await putInPlace(dir, output);
     } catch (error) {
       await rm(output, { recursive: true, force: true });
@@ -307,14 +328,22 @@ async function printOutcome(
 ): Promise<void> {
   const report = await checkDir(output, '', 'auto', call.progress);
   const checked = checkResult(report);
-  const { losses = [], lostEntries = {}, changed, revision } = salvaged ?? {};
+  const { losses = [], lostEntries = {}, changed, keptRevision } = salvaged ?? {};
   const lost = Object.entries(lostEntries).map(([table, count]) => `${count} of ${table}`);
   const lines = losses.map(({ table, page, message }) => {
     const at = page === undefined ? '' : `, page ${page}`;
-    return `lost: table ${table}${at}: ${message}`;
+    return `lost: ${table === 'log' ? table : `table ${table}`}${at}: ${message}`;
   });
-  if (changed !== undefined) lines.push(...changeLines(changed, revision));
-  const summary = `entries lost: ${lost.length === 0 ? 'none' : lost.join(', ')}`;
+  if (changed !== undefined) lines.push(...changeLines(changed));
+  const revision = keptRevision && keptRevision + revisionBump;
+  if (revision !== undefined) {
+    lines.push(
+      `the data ends at revision ${keptRevision}, and goes on at ${revision}, so that clients list again`,
+      'if the cluster had other members, start this one with --force-new-cluster-once, and none of them',
+    );
+  }
+  const inStore = losses.some(({ table }) => table === 'log') ? ' in the store' : '';
+  const summary = `entries lost: ${lost.length === 0 ? 'none' : lost.join(', ')}${inStore}`;
   call.printResult({
     columns: [['output', output], ['entries lost', lost.join(', ')], ...checked.columns],
     fields: [['Output', output], ['EntriesLost', lost.join(', ')], ...checked.fields],
@@ -323,6 +352,7 @@ async function printOutcome(
       lostEntries,
       losses,
       changedKeys: changed?.lines,
+      keptRevision,
       revision,
       check: checked.json,
     },
@@ -333,11 +363,10 @@ async function printOutcome(
   throw new DbRefusal(`${output} is still damaged: delete it, or run surgery on it`, { exitCode });
 }
 
-function changeLines({ lines, count, isComplete }: ChangedKeys, revision = 0): string[] {
+function changeLines({ lines, count, isComplete }: ChangedKeys): string[] {
   return [
     ...lines.map((line) => `changed: ${line}`),
     ...(count > lines.length ? [`changed: ${plural(count - lines.length, 'more key')}`] : []),
     ...(isComplete ? [] : ['changed: perhaps other keys, which the index cannot tell']),
-    `the revision is now ${revision}, and earlier ones are compacted, so that clients list again`,
   ];
 }

@@ -38,7 +38,7 @@ export class WalLossError extends WalCorruptError {
       offset,
       `the disk lost records that it had confirmed (${evidence}); nothing was changed. If other ` +
         'members have the data, remove this one and add it again with an empty data directory; if ' +
-        'not, `etcd-ts db check` and `etcd-ts db surgery` say what is left',
+        'not, `etcd-ts db surgery cut-log` keeps what is left',
     );
   }
 }
