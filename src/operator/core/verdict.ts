@@ -117,7 +117,8 @@ function hasFailedUpdate(
   const { failedMember, phase } = input.cluster.status?.update ?? {};
   // A rollback that a new spec has ended may have brought its member up already.
   const isOver = phase === 'RolledBack' && input.requestedUpdate?.isHeld !== true;
-  const isIdle = member.report === undefined || member.isLearner || !hasQuorumOrElection;
+  const isSilent = member.report === undefined && !isDamagedAndHeard(member);
+  const isIdle = isSilent || member.isLearner || !hasQuorumOrElection;
   return failedMember === member.name && !isOver && isIdle && isUnproven(input, member);
 }
 
@@ -153,11 +154,14 @@ function sinceOf(
   return isSame ? Date.parse(before.since) : nowMs;
 }
 
+/** A damaged member is unready on purpose, so its open stream outweighs a missed answer. */
+function isDamagedAndHeard({ damage, logEnd }: MemberFacts): boolean {
+  return damage !== undefined && logEnd !== undefined;
+}
+
 /** Whether it has served nothing for longer than a restart or a probe takes, and may not vote. */
 export function isDown({ cluster, nowMs }: StepInput, member: MemberState): boolean {
-  const { damage, report, logEnd } = member;
-  // A damaged member is unready on purpose, and its open stream outweighs a missed answer.
-  if (isOnlyDamaged(member) || (damage && !report && logEnd)) return false;
+  if (isOnlyDamaged(member) || (!member.report && isDamagedAndHeard(member))) return false;
   if (isServing(member) || cluster.status?.leaderID === '') return false;
   return nowMs - member.verdict.sinceMs >= reconcileLimits.downMsMin;
 }

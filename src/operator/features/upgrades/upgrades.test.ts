@@ -192,6 +192,20 @@ test('a member that hangs after a manual edit is put back without a quorum', () 
   assert.equal(doing(passes.after(1)), 'ensure-member main-0');
 });
 
+test('a damaged member that misses one answer during its rollback keeps its vote', () => {
+  const passes = changed(next);
+  const damaged = { ...on(next, {}), report: {} };
+  const stream = (at: number) =>
+    streamOf(`main-${at}`, BigInt(at + 1), 1n, at === 2 ? { damage: 'a checksum fails' } : {});
+  passes.more = { streams: [0, 1, 2].map(stream) };
+  passes.after(0, { 'main-2': damaged });
+  assert.equal(passes.after(600).status.update?.failedMember, 'main-2');
+  const stateOf = ({ status }: ReconcileResult) => status.members[2]?.state;
+  assert.equal(stateOf(passes.after(1, { 'main-2': on(next, {}) })), 'Unready');
+  passes.more = { streams: [0, 1].map(stream) };
+  assert.equal(stateOf(passes.after(1)), 'Down');
+});
+
 test('a member that lacks only a quorum is not rolled back beside a restart under way', () => {
   const passes = changed(next);
   passes.after(0);
