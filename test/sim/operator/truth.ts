@@ -162,6 +162,8 @@ function textOf({ conditions, warnings, members }: EtcdClusterStatus): string {
 function needsPerson(world: World): boolean {
   const { spec } = world.cluster;
   if (world.replica.judge.isRefusable) return true;
+  // A learner that is damaged at once suggests a bad node, so the operator holds it and says so.
+  if (world.members.some(({ id, isLearner }) => isLearner && world.findings.has(id))) return true;
   const templates = [...world.workloads.values()].map(({ template }) => template);
   // No member leaves a cluster of 0.7 until a person asks for the upgrade.
   if (spec.image === oldImage && templates.some(({ image }) => image === oldImage)) return true;
