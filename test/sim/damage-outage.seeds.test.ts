@@ -223,7 +223,8 @@ for (const sound of [1, 0]) {
       for (const node of behind as Node[]) node.kill(20_000);
       for (let i = 0; i < 30; i += 1) answered(await put(dead));
       for (const node of sound ? [damaged] : [damaged, second]) {
-        ((node.volume.tables()?.history[3]?.[1] as Uint8Array)[2] as number) ^= 1;
+        const record = node.volume.tables()?.history[3]?.[1] as Uint8Array;
+        (record[2] as number) ^= 1;
         node.damaged(false);
       }
       // The damaged member wins a term in which nothing commits, so not even reads work.

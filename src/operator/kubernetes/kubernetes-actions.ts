@@ -185,12 +185,7 @@ export class KubernetesActions {
           addedPatch(cluster.spec.storageSpec, known?.annotations?.[annotationKeys.added]),
         );
       case 'mark-volume':
-        return await patch({
-          annotations: omitUndefined({
-            [annotationKeys.peerTls]: action.hasPeerTls?.toString(),
-            [annotationKeys.protections]: action.protections,
-          }),
-        });
+        return await patch({ annotations: marksOf(action) });
       case 'adopt-volume': {
         const origin = known?.labels?.[labelKeys.clusterUid];
         if (known?.uid !== uid || origin === undefined || origin === cluster.metadata.uid) return;
@@ -423,4 +418,12 @@ function retentionAnnotations({ until, damage }: ActionOf<'retain-volume'>) {
     [annotationKeys.keptUntil]: until ?? null,
     ...(damage && { [annotationKeys.damage]: damage }),
   };
+}
+
+/** What a claim records about its data, for a cluster that adopts it later. */
+function marksOf({ hasPeerTls, protections }: Extract<ObjectAction, { kind: 'mark-volume' }>) {
+  return omitUndefined({
+    [annotationKeys.peerTls]: hasPeerTls?.toString(),
+    [annotationKeys.protections]: protections,
+  });
 }

@@ -17,10 +17,12 @@ export async function cutLog(wal: string, applied: Applied): Promise<Loss> {
   const read = () => readTail(wal, applied, nodeDisk);
   const hole = await read().then(
     () => undefined,
-    (error: unknown) => error,
+    (error: unknown) => {
+      if (error instanceof WalCorruptError) return error;
+      throw error;
+    },
   );
   if (hole === undefined) throw new DbRefusal('the log has no hole, so there is nothing to cut');
-  if (!(hole instanceof WalCorruptError)) throw hole;
   const names = segmentsAmong(await nodeDisk.list(wal)).map(({ name }) => name);
   const at = names.indexOf(basename(hole.path));
   // A segment that has lost its first record has no header, and goes as a whole.
