@@ -9,7 +9,7 @@ import {
   type ReadTxn,
   type Side,
 } from '../backend.ts';
-import { isLmdbDamage } from '../lmdb/lmdb-errors.ts';
+import { isDamagedRead } from '../lmdb/lmdb-errors.ts';
 import { ValueRef } from '../value-ref.ts';
 import {
   type DamageListener,
@@ -250,7 +250,7 @@ export class CheckedTxn implements ReadTxn {
     key: Uint8Array,
     extent: 'one' | 'from',
   ): FailedCheck {
-    if (!(error instanceof FailedCheck) && !isLmdbDamage(error)) throw error;
+    if (!(error instanceof FailedCheck) && !isDamagedRead(error)) throw error;
     const failed = error instanceof FailedCheck ? error : undefined;
     if (failed !== undefined && first === undefined) return failed;
     // After its own error, lmdb refuses a second read in the same transaction.

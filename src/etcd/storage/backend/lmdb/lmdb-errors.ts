@@ -3,12 +3,20 @@ import { StatusError } from '../../../../proto/errors.ts';
 import { blockBytes } from '../../file-system/volume-space.ts';
 import { dataName } from './prepare-file.ts';
 
-/** MDB_PAGE_NOTFOUND, MDB_CORRUPTED and MDB_INVALID, and MDB_BAD_TXN for each read after them. */
-const damageCodes: readonly unknown[] = [-30_797, -30_796, -30_793, -30_782];
+/** MDB_PAGE_NOTFOUND, MDB_CORRUPTED and MDB_INVALID. */
+const damageCodes: readonly unknown[] = [-30_797, -30_796, -30_793];
 
 /** Whether lmdb itself has met a page that cannot be right. */
 export function isLmdbDamage(error: unknown): boolean {
   return damageCodes.includes((error as { code?: unknown } | undefined)?.code);
+}
+
+/**
+ * Whether a read has met damage, or follows one that did in its transaction (MDB_BAD_TXN). That
+ * code means no damage after a write, where a full disk causes it too.
+ */
+export function isDamagedRead(error: unknown): boolean {
+  return isLmdbDamage(error) || (error as { code?: unknown } | undefined)?.code === -30_782;
 }
 
 /** Adds context to lmdb's numeric errors, which say only "I/O error" for a full or broken disk. */
