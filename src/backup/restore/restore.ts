@@ -1,9 +1,11 @@
 import { maybeProtections } from '../../base/reports/protections.ts';
+import { type DeclaredNames, declaredNamesVariable } from '../../base/reports/reserved-users.ts';
 import { revisionBump, timedBumpVariable } from '../../base/revision-bump.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
 import type { Call, Command } from '../../command-support/session/command.ts';
 import { formatResult, memberResult, type Result } from '../../etcd/db/output.ts';
+import { accessInSnapshot } from '../../etcd/db/restore/access-state.ts';
 import { HistoryMismatchError, type LaterHistory } from '../../etcd/db/restore/later-history.ts';
 import { identityOf, type RestoreRequest, restoreSnapshot } from '../../etcd/db/restore/restore.ts';
 import { restoreCommand, restoreRequestOf } from '../../etcd/db/restore/restore-command.ts';
@@ -40,6 +42,7 @@ import {
 } from './member-start.ts';
 import { explainNoSpace } from './no-space.ts';
 import { pinnedCommand, settledCatalog, tokenFor, tokenWith } from './several-members.ts';
+import { withoutUndeclared } from './undeclared-access.ts';
 import { wantedFlags, wantedOf } from './wanted-flags.ts';
 
 export const restore: Command = {
@@ -157,7 +160,8 @@ async function restoreMember(
     const changes = { bump: bump.amount, setsRootPassword };
     const { token } = request.member;
     const member = { ...request.member, token: isAlone ? token : tokenFor(token, chosen, changes) };
-    const from = { historyId: source.id, revision, history, access: chosen.access.state };
+    const access = await accessFor(call, work, path, chosen);
+    const from = { historyId: source.id, revision, history, access };
     const move =
       keyPrefix === undefined
         ? undefined
@@ -191,6 +195,14 @@ async function restoreMember(
     warning: [...choice.warnings, ...access.warnings, ...bump.warnings].join('; ') || undefined,
     later: later && { history: later.id, clusterID: later.clusterId, revision: later.end },
   };
+}
+
+/** The users and roles of the restored member. Undefined if those of the snapshot stay. */
+async function accessFor({ session }: Call, work: Work, path: string, { access }: Chosen) {
+  const declared = session.environment[declaredNamesVariable];
+  if (!declared) return access.state;
+  const state = access.state ?? (await work.scratch.withSnapshot(path, accessInSnapshot));
+  return withoutUndeclared(state, JSON.parse(declared) as DeclaredNames, work.say);
 }
 
 /** A backup that was made by hand, or by an earlier release, lacks the record of the others. */

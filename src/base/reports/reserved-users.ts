@@ -8,11 +8,21 @@ export const sourceRecordRole = 'etcd-ts-source-users';
 
 /**
  * Each entry of the operator's list is a permission, whose key is one of these and a name. A user
- * under `deleted` goes with its EtcdUser. A standby also lists the other names that it declares,
- * so that its follower leaves them alone.
+ * under `deleted` goes with its EtcdUser, and a role under `deletedRole` with its EtcdRole.
+ * A standby also lists the other names that it declares, so that its follower leaves them alone.
  */
 export const entryPrefixes = {
   deleted: `${userRecordRole}/`,
+  deletedRole: `${userRecordRole}:deleted-role/`,
   retained: `${userRecordRole}:retained/`,
   role: `${userRecordRole}:role/`,
 } as const;
+
+/** The names that a cluster's EtcdUsers and EtcdRoles declare. */
+export type DeclaredNames = {
+  readonly users: readonly string[];
+  readonly roles: readonly string[];
+};
+
+/** Gives a restore in place the `DeclaredNames`, as JSON. */
+export const declaredNamesVariable = 'ETCD_TS_RESTORE_DECLARED';

@@ -1,12 +1,15 @@
 import { assert } from '../../base/assert.ts';
+import type { DeclaredNames } from '../../base/reports/reserved-users.ts';
 import { revisionFloorAt } from '../../base/revision-bump.ts';
 import { bytesOf } from '../../base/text/quantity.ts';
 import { type RestoreSource, seedOf } from '../api/cluster/restore.ts';
 import { foundsWithAuth, rootSecret } from '../api/cluster/users.ts';
+import type { EtcdRole } from '../api/users/etcd-role.ts';
+import type { EtcdUser } from '../api/users/etcd-user.ts';
 import { memberVolumePlan } from '../resources/claim.ts';
 import { founderHash } from '../resources/founder-restore.ts';
 import { claimName, memberName } from '../resources/names.ts';
-import { bootstrapSource } from './active-restore.ts';
+import { activeRestore, bootstrapSource } from './active-restore.ts';
 import { identityOf } from './identity.ts';
 import { reconcileLimits } from './limits.ts';
 import {
@@ -41,7 +44,7 @@ export function memberPlan(
     peerUrl: initial.startsWith('https:') ? securedUrl(peerUrl) : plainUrl(peerUrl),
     ...quotaOf(input, name),
     claimName: observed.volumes.find(({ id }) => id === volumeId)?.name,
-    ...(restore && { restore }),
+    ...(restore && { restore, ...declaredNamesOf(input) }),
     ...(isFounder && foundsWithAuth(cluster) && { rootSecret: rootSecret(cluster) }),
     ...kept,
     templateHash: founderHash((kept ?? state).templateHash, restore),
@@ -53,6 +56,21 @@ function founderSource({ cluster, nowMs }: PlanInput): RestoreSource | undefined
   const source = bootstrapSource(cluster);
   if (source === undefined || seedOf(source)) return source;
   return { ...source, bumpFrom: Math.max(source.bumpFrom ?? 0, revisionFloorAt(nowMs)) };
+}
+
+/** Linux starts no process with a variable above 128 KiB, and Kubernetes needs `$` doubled. */
+const declaredNamesBytesMax = 60_000;
+
+/** A new cluster gets none, because its EtcdUsers and EtcdRoles may be applied a moment later. */
+function declaredNamesOf({ cluster, observed: { access } }: PlanInput) {
+  if (activeRestore(cluster) === undefined || access?.hasAllUsers !== true) return {};
+  const stays = (one: EtcdUser | EtcdRole): boolean =>
+    !one.metadata.isBeingDeleted || one.reclaimPolicy === 'Retain';
+  const declaredNames = JSON.stringify({
+    users: access.users.filter(stays).map(({ userName }) => userName),
+    roles: access.roles.filter(stays).map(({ roleName }) => roleName),
+  } satisfies DeclaredNames);
+  return Buffer.byteLength(declaredNames) > declaredNamesBytesMax ? {} : { declaredNames };
 }
 
 function quotaOf({ cluster, state: { members } }: PlanInput, name: string) {

@@ -164,7 +164,9 @@ export class ClusterCaches implements WriteCache {
   declaredFor(key: string): DeclaredAccess {
     return {
       roles: this.#of(resources.etcdRole).cache.ofCluster(key).map(readEtcdRole),
-      hasAllUsers: this.#of(resources.etcdUser).knows(namespaceOf(key)),
+      hasAllUsers: [resources.etcdUser, resources.etcdRole].every((kind) =>
+        this.#of(kind).knows(namespaceOf(key)),
+      ),
       users: this.#of(resources.etcdUser).cache.ofCluster(key).map(readEtcdUser),
     };
   }

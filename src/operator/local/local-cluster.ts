@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { V1ConfigMap } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import { httpGet } from '../../base/net/http-get.ts';
+import { declaredNamesVariable } from '../../base/reports/reserved-users.ts';
 import { timedBumpVariable } from '../../base/revision-bump.ts';
 import { invocationCommand } from '../../base/system/invocation-command.ts';
 import { needsRootLogin, rootSecret } from '../api/cluster/users.ts';
@@ -430,6 +431,7 @@ export class LocalCluster implements Platform {
           [founderVariables.state]: plan.bootstrap.initialClusterState,
         }),
         ...(first && { [timedBumpVariable]: 'true' }),
+        ...(plan.declaredNames && { [declaredNamesVariable]: plan.declaredNames }),
         [quotaFileVariable]: join(this.#options.dir, quotaFileName),
         ETCDTS_DRAIN_WHEN_UNHEALTHY: 'true',
         ETCDTS_COMPARE_MEMBERS_TIME: '24h',

@@ -37,6 +37,13 @@ test('a founder restores as it is told to, and only its restore gets key and pas
   assert.deepEqual(secrets, [['keys', 'main-root'], []]);
 });
 
+test('declared names reach the restore as they are, and Kubernetes expands nothing in them', () => {
+  const plan = { ...planOf(cluster, 'main-0', ['main-0']), restore, declaredNames: '["$(HOME)"]' };
+  const [init] = memberStatefulSet(cluster, plan).spec?.template.spec?.initContainers ?? [];
+  const variable = init?.env?.find(({ name }) => name === 'ETCD_TS_RESTORE_DECLARED');
+  assert.equal(variable?.value, '["$$(HOME)"]');
+});
+
 test("a founder borrows Azure's label for an identity, and is restarted without it", () => {
   const azure = { account: 'etcd', container: 'backups' };
   const fromAzure = clusterOf({ bootstrap: { restore: { destination: { azure } } } });

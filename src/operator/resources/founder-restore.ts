@@ -1,4 +1,5 @@
 import type { V1Container, V1EnvVar, V1PodSpec } from '@kubernetes/client-node';
+import { declaredNamesVariable } from '../../base/reports/reserved-users.ts';
 import { revisionBump, timedBumpVariable } from '../../base/revision-bump.ts';
 import { type RestoreSource, seedOf, takesLatest } from '../api/cluster/restore.ts';
 import { needsRootLogin, rootSecret } from '../api/cluster/users.ts';
@@ -178,6 +179,9 @@ export function restorePart(
           state,
           { name: 'TMPDIR', value: '/scratch' },
           { name: timedBumpVariable, value: 'true' },
+          ...(plan.declaredNames === undefined
+            ? []
+            : [{ name: declaredNamesVariable, value: literal(plan.declaredNames) }]),
           siteEnv(cluster),
           ...place.env.map(literalVariable),
           ...restoreEnvironment(cluster, restore),

@@ -1,10 +1,10 @@
 /** EtcdUsers and EtcdRoles in a manifest of `etcd-ts up`. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { freePorts } from '../../support/network/ports.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
@@ -32,9 +32,8 @@ metadata: {name: ann}
 spec: {clusterRef: main, roles: [app], passwordSecretRef: {name: ann-login}}
 `;
 
-test("the manifest's users and roles stay as declared, across a restart too", {
-  skip,
-}, async (t) => {
+/** A folder for `up`, whose cluster ends with the test. */
+async function shellIn(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), 'up-users-'));
   const type = async (line: string): Promise<string> => {
     const { stdout } = await run('sh', ['-c', line], { cwd: folder, timeout: patienceMs });
@@ -51,7 +50,13 @@ test("the manifest's users and roles stay as declared, across a restart too", {
       (error: Error) => error.message,
     );
   const up = `'${etcdTs}' up -d -f main.yaml --port ${await freePorts(30)}`;
+  return { folder, type, write, as, up };
+}
 
+test("the manifest's users and roles stay as declared, across a restart too", {
+  skip,
+}, async (t) => {
+  const { type, write, as, up } = await shellIn(t);
   write(role('ReadWrite'), user);
   const said = await type(up);
   const [, secret = ''] = /^EtcdUser ann: Secret ann-login does not exist: (.*)$/m.exec(said) ?? [];
@@ -77,12 +82,42 @@ test("the manifest's users and roles stay as declared, across a restart too", {
   write(role('Read'));
   await type(up);
   await until('ann is gone', async () => /failed/.test(await as('ann:a b', 'get /app/x')));
+  write();
   await until(
-    'the list of managed users is gone too',
-    async () => (await type(`'${etcdTs}' ctl role list`)) === 'app\n',
+    'the role and the list of managed users are gone too',
+    async () => (await type(`'${etcdTs}' ctl role list`)) === '',
   );
   const users = await type(`'${etcdTs}' ctl user list`);
   assert.deepEqual(users, 'etcd-ts-operator\nroot\n');
+});
+
+test('a restore in place brings back no deleted EtcdUser or EtcdRole', { skip }, async (t) => {
+  const { folder, type, write, as, up } = await shellIn(t);
+  const ctl = (command: string) => type(`'${etcdTs}' ctl ${command}`).catch(() => '');
+  const kept = role('Read').replace('name: app', 'name: kept');
+  write(role('ReadWrite'), kept, user);
+  const [, secret = ''] = /ann-login does not exist: (.*)$/m.exec(await type(up)) ?? [];
+  await type(secret.replace('PASSWORD', 'a'));
+  await until('ann writes', async () => (await as('ann:a', 'put /app/x saved')) === 'OK\n');
+  await type(`e='${etcdTs}'; "$e" ctl user add bob:b && "$e" ctl user grant-role bob app`);
+  await ctl('role add by-hand');
+  await type(`'${etcdTs}' backup save backups/`);
+  write(kept);
+  await until('the role is gone', async () => /denied/.test(await as('bob:b', 'get /app/x')));
+  await ctl('del /app/x');
+
+  const id = /Cluster ?ID\W+(\d+)/i.exec(await ctl('endpoint status -w fields'))?.[1] ?? '';
+  const restore = `restore: {replaces: "${BigInt(id).toString(16)}", path: ${folder}/backups, latest: true}`;
+  writeFileSync(
+    join(folder, 'main.yaml'),
+    cluster.replace('size: 1', `size: 1, ${restore}`) + kept,
+  );
+  await until('it is restored', async () => (await ctl('get /app/x')).includes('saved'));
+  const log = readFileSync(join(folder, '.etcd-ts', 'main-0.log'), 'utf8');
+  assert.match(log, /user "ann" is left out/);
+  assert.equal(await ctl('user list'), 'bob\netcd-ts-operator\nroot\n');
+  assert.equal(await ctl('role list'), 'by-hand\netcd-ts-managed-users\nkept\n');
+  assert.match(await as('bob:b', 'get /app/x'), /permission denied/);
 });
 
 test('a misspelt user is refused by name before anything starts', { skip }, async (t) => {

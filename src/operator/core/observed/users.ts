@@ -5,7 +5,7 @@ import type { EtcdUser } from '../../api/users/etcd-user.ts';
 export type ObservedAccess = {
   readonly roles: readonly EtcdRole[];
   readonly users: readonly EtcdUser[];
-  /** Whether `users` is complete, so that a missing one was deleted. */
+  /** Whether `users` and `roles` are complete, so that a missing one was deleted. */
   readonly hasAllUsers?: boolean;
   /** The state of each declared password, by `passwordId`. */
   readonly passwords: ReadonlyMap<string, PasswordState>;

@@ -50,12 +50,13 @@ export function planAccess(
     problem: undefined,
   };
   const own = joined([removed, ...wanted.users.filter(({ by }) => by === undefined).map(gapOf)]);
-  const { additions = [], removals = [] } = record?.standbyChanges(cluster, wanted) ?? {};
+  const { additions = [], removals = [] } = record?.otherChanges(cluster, wanted) ?? {};
   const entries: AccessChange[] = [...additions];
   const declared = new Map<string, AccessDiff>();
   for (const [uid, problem] of wanted.idle) declared.set(uid, { changes: [], problem });
   for (const role of wanted.roles) {
-    declared.set(role.by.metadata.uid, { changes: changesOfRole(role, found), problem: undefined });
+    const changes = [...changesOfRole(role, found), ...(record?.removalFor(role) ?? [])];
+    declared.set(role.by.metadata.uid, { changes, problem: undefined });
   }
   for (const user of wanted.users) {
     if (user.by === undefined) continue;

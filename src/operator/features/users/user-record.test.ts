@@ -3,7 +3,9 @@ import { test } from 'node:test';
 import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
+import { utf8Text } from '../../../base/bytes.ts';
 import { seededRandom } from '../../../base/random.ts';
+import { userRecordRole } from '../../api/cluster/users.ts';
 
 /** A cluster with the declared users `app` and `kept`, and one that was added with etcdctl. */
 async function withUsers() {
@@ -64,4 +66,18 @@ test('a user stays if it gets the policy Retain just before its deletion', async
   await settledUsers();
   assert.equal(await settledUsers(), 'äpp,kept,manual');
   assert.equal(world.api.get('EtcdUser', 'app'), undefined);
+});
+
+test('a role that went without its finalizer stays, and only leaves the list', async () => {
+  const { world, settledUsers } = await withUsers();
+  const spec = { clusterRef: 'main', permissions: [] };
+  world.api.apply({ kind: 'EtcdRole', metadata: { name: 'reader' }, spec });
+  const isListed = () =>
+    world.auth.roles.get(userRecordRole)?.some(({ key }) => utf8Text(key).endsWith('/reader'));
+  await settledUsers();
+  assert.equal(isListed(), true);
+  world.api.patch('EtcdRole', 'reader', { metadata: { finalizers: [] } });
+  world.api.delete('EtcdRole', 'reader');
+  await settledUsers();
+  assert.deepEqual([isListed(), world.auth.roles.has('reader')], [false, true]);
 });

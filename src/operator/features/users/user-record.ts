@@ -1,6 +1,6 @@
 /**
- * Records in etcd which users must go with their EtcdUser. A finalizer cannot reach a backup or the
- * volumes of a deleted cluster, but this record is in every copy of the data that has the user. It
+ * Records in etcd which users and roles must go with their EtcdUser or EtcdRole. A finalizer cannot
+ * reach a backup or a deleted cluster's volumes, but this record is in every copy of the data. It
  * is a role that no user has, with one permission for each name, so it takes no key and no revision
  * from applications. A standby records every name that it declares, and its follower copies none.
  */
@@ -9,7 +9,7 @@ import { isReplica, replicaStatusOf } from '../../api/cluster/replica.ts';
 import { userRecordRole as role } from '../../api/cluster/users.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { AccessChange, FoundAccess, Permission } from '../../core/observed/users.ts';
-import type { DesiredAccess, DesiredUser } from './desired-access.ts';
+import type { DesiredAccess, DesiredRole, DesiredUser } from './desired-access.ts';
 
 const { deleted: prefix } = entryPrefixes;
 
@@ -22,7 +22,10 @@ export function recordedUsers(permissions: readonly Permission[] = []): readonly
 /** Such as `user app`. */
 export function describeEntry(permission: Permission): string {
   const [entry = ''] = entriesIn([permission]);
-  const kind = entry.startsWith(entryPrefixes.role) ? 'role' : 'user';
+  const isRole = [entryPrefixes.role, entryPrefixes.deletedRole].some((one) =>
+    entry.startsWith(one),
+  );
+  const kind = isRole ? 'role' : 'user';
   return `${kind} ${entry.slice(entry.indexOf('/') + 1)}`;
 }
 
@@ -53,15 +56,28 @@ export class UserRecord {
     return this.#entries.has(entry) || by.metadata.isBeingDeleted ? [] : [this.#addition(entry)];
   }
 
-  /** The entries of a standby's other names: those that it lacks, and those that are left over. */
-  standbyChanges(cluster: EtcdCluster, { users, roles }: DesiredAccess) {
+  /** The entry that the finalizer of an EtcdRole waits for. */
+  removalFor({ name, by }: DesiredRole): readonly AccessChange[] {
+    const entry = entryPrefixes.deletedRole + name;
+    return by.metadata.isBeingDeleted && this.#entries.has(entry) ? [this.#removal(entry)] : [];
+  }
+
+  /**
+   * The entries of roles, and of a standby's other names: those that are lacking, and those that
+   * are left over. A left-over role stays, because users that were made by hand would lose it for
+   * good if its EtcdRole is only applied late. Only a restore in place leaves it out.
+   */
+  otherChanges(cluster: EtcdCluster, { users, roles }: DesiredAccess) {
     const isUnknown = cluster.spec.replica !== undefined && !replicaStatusOf(cluster);
     const retained = users.filter(({ by }) => by?.reclaimPolicy === 'Retain');
     const declared = [
       ...retained.map(({ name }) => entryPrefixes.retained + name),
       ...roles.map(({ name }) => entryPrefixes.role + name),
     ];
-    const wanted = new Set(isReplica(cluster) || isUnknown ? declared : []);
+    const owned = roles
+      .filter(({ by }) => by.reclaimPolicy === 'Delete' && !by.metadata.isBeingDeleted)
+      .map(({ name }) => entryPrefixes.deletedRole + name);
+    const wanted = new Set([...owned, ...(isReplica(cluster) || isUnknown ? declared : [])]);
     const lacking = [...wanted].filter((entry) => !this.#entries.has(entry));
     const left = [...this.#entries].filter((one) => !one.startsWith(prefix) && !wanted.has(one));
     return {

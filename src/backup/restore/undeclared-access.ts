@@ -1,0 +1,36 @@
+/**
+ * A backup has the users and roles of its time. A restore in place leaves out those whose EtcdUser
+ * or EtcdRole was deleted since, so that they give no access, not even until the operator looks.
+ */
+import { utf8Text } from '../../base/bytes.ts';
+import {
+  type DeclaredNames,
+  entryPrefixes,
+  userRecordRole,
+} from '../../base/reports/reserved-users.ts';
+import type { AccessState } from '../../etcd/db/restore/access-state.ts';
+
+/** Only names in the operator's list count, so what was made by hand or retained stays. */
+export function withoutUndeclared(
+  state: AccessState,
+  declared: DeclaredNames,
+  say: (line: string) => void,
+): AccessState {
+  const list = state.roles.find(({ name }) => utf8Text(name) === userRecordRole);
+  const entries = list?.keyPermission.map(({ key }) => utf8Text(key)) ?? [];
+  const undeclared = (prefix: string, names: readonly string[]) => {
+    const listed = entries.filter((entry) => entry.startsWith(prefix));
+    return new Set(listed.map((entry) => entry.slice(prefix.length))).difference(new Set(names));
+  };
+  const users = undeclared(entryPrefixes.deleted, declared.users);
+  const roles = undeclared(entryPrefixes.deletedRole, declared.roles);
+  for (const name of users) say(`user ${JSON.stringify(name)} is left out: its EtcdUser is gone`);
+  for (const name of roles) say(`role ${JSON.stringify(name)} is left out: its EtcdRole is gone`);
+  return {
+    ...state,
+    users: state.users
+      .filter(({ name }) => !users.has(utf8Text(name)))
+      .map((user) => ({ ...user, roles: user.roles.filter((role) => !roles.has(role)) })),
+    roles: state.roles.filter(({ name }) => !roles.has(utf8Text(name))),
+  };
+}
