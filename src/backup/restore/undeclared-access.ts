@@ -20,7 +20,8 @@ export function withoutUndeclared(
   const entries = list?.keyPermission.map(({ key }) => utf8Text(key)) ?? [];
   const undeclared = (prefix: string, names: readonly string[]) => {
     const listed = entries.filter((entry) => entry.startsWith(prefix));
-    return new Set(listed.map((entry) => entry.slice(prefix.length))).difference(new Set(names));
+    const recorded = listed.map((entry) => entry.slice(prefix.length));
+    return new Set(recorded.filter((name) => !names.includes(name)));
   };
   const users = undeclared(entryPrefixes.deleted, declared.users);
   const roles = undeclared(entryPrefixes.deletedRole, declared.roles);

@@ -107,7 +107,8 @@ test('a restore in place brings back no deleted EtcdUser or EtcdRole', { skip },
   await ctl('del /app/x');
 
   const id = /Cluster ?ID\W+(\d+)/i.exec(await ctl('endpoint status -w fields'))?.[1] ?? '';
-  const restore = `restore: {replaces: "${BigInt(id).toString(16)}", path: ${folder}/backups, latest: true}`;
+  const replaces = BigInt(id).toString(16);
+  const restore = `restore: {replaces: "${replaces}", path: ${folder}/backups, latest: true}`;
   writeFileSync(
     join(folder, 'main.yaml'),
     cluster.replace('size: 1', `size: 1, ${restore}`) + kept,

@@ -1,6 +1,6 @@
 /**
- * A backup that ends just before the quorum is lost, and so may be ahead of the survivor. No recovery
- * takes the older copy unless a person or `policy: Automatic` has said so.
+ * A backup that ends just before the quorum is lost, and so may be ahead of the survivor. No
+ * recovery takes the older copy unless a person or `policy: Automatic` has said so.
  */
 import { olderCopySuffix, recoverAnnotation } from '../../../src/operator/api/cluster/recovery.ts';
 import type { World } from './cluster-model.ts';

@@ -31,7 +31,8 @@ export const replayFlag: Flag = {
 
 /**
  * Applies the rest of the log, and then bumps the revision, as a quorum recovery does. Clients have
- * seen the lost versions, and only a compaction makes them list again. Returns the revision before the bump.
+ * seen the lost versions, and only a compaction makes them list again.
+ * Returns the revision before the bump.
  *
  * The log comes first, because its transactions compare revisions from before the bump. All of it
  * is applied, since this member must be the only one from now on.
@@ -73,8 +74,8 @@ function refuseConditions(entries: readonly Entry[]): void {
   const count = entries.filter(isConditional).length;
   if (count === 0) return;
   throw new DbRefusal(
-    `the log has ${plural(count, 'transaction')} that the store has not applied, and the lost keys ` +
-      'could change the outcome: start the member on its old data and stop it, which applies ' +
-      `the log. If it cannot start, add --${replayFlag.name}`,
+    `the log has ${plural(count, 'transaction')} that the store has not applied, and the lost ` +
+      'keys could change the outcome: start the member on its old data and stop it, ' +
+      `which applies the log. If it cannot start, add --${replayFlag.name}`,
   );
 }

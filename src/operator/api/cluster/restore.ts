@@ -50,8 +50,8 @@ export type RestoreSource = {
 };
 
 /**
- * With the object's UID: lets a new cluster begin without data, if the destination of its restore is
- * empty, or beside the EtcdBackups of an earlier cluster.
+ * With the object's UID: lets a new cluster begin without data, if the destination of its restore
+ * is empty, or beside the EtcdBackups of an earlier cluster.
  */
 export const startEmptyAnnotation = 'etcd-ts.dev/start-empty';
 /** With this value a manifest never waits beside such EtcdBackups. It does not affect a restore. */
