@@ -2,7 +2,9 @@
  * Faults that the server or its backups once had. Each is put back by changing the source as it is
  * loaded, to show that the simulation still finds it.
  */
+import { globSync } from 'node:fs';
 import { registerHooks } from 'node:module';
+import { join } from 'node:path';
 
 /** In `faulty`, `$&` stands for the repaired text. */
 type Edit = readonly [file: string, repaired: string, faulty: string];
@@ -64,14 +66,14 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
   // Every member that suspects the leader grants every pre-vote.
   'best-candidate': [['raft/step.ts', 'core.suspicion !== undefined', 'false']],
   // With --backups. A cluster that is ahead of a history is taken for that history's.
-  origins: [['backup/source.ts', "origin?.id === '' ? undefined : origin", 'undefined']],
+  origins: [['source/source.ts', "origin?.id === '' ? undefined : origin", 'undefined']],
   // A key comes back without the lease that had ended before the snapshot.
   'ended-leases': [
     ['db/restore/later-history.ts', 'of attachedLeases(txn)', 'of leaseTtls.keys()'],
   ],
   // A change of users counts only from the revision at which the stream found it.
   'early-users': [
-    ['access/access-points.ts', 'return first < revision', 'return last <= revision'],
+    ['format/access-points.ts', 'return first < revision', 'return last <= revision'],
   ],
   // The newest history is taken, whatever the others hold.
   ambiguity: [
@@ -82,6 +84,11 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
 export function removeRepair(name: string): void {
   const edits = canaries[name];
   if (edits === undefined) throw new Error(`no repair is called ${name}`);
+  const sources = globSync('**/*.ts', { cwd: join(import.meta.dirname, '../../src') });
+  for (const [file] of edits) {
+    if (!sources.some((path) => `/${path}`.endsWith(`/${file}`)))
+      throw new Error(`${file} is gone`);
+  }
   registerHooks({
     load: (url, context, nextLoad) => {
       const loaded = nextLoad(url, context);

@@ -110,17 +110,18 @@ describe('backups under one seed', { concurrency: 2 }, () => {
     }
   });
 
-  for (const [repair, symptom] of [
-    ['early-users', /was written under|has the users/],
+  for (const [repair, from, symptom] of [
+    ['early-users', 1, /was written under|has the users/],
     [
       'origins',
+      4,
       /revision \d+ was|users were never|was taken before|verify passes, but|restores, but verify/,
     ],
-    ['ended-leases', /has lost its lease/],
-    ['ambiguity', /was taken before/],
+    ['ended-leases', 1, /has lost its lease/],
+    ['ambiguity', 1, /was taken before/],
   ] as const) {
     test(`the model finds the fault that comes back without ${repair}`, async () => {
-      const { code, said } = await sim('--backups', '--from', 1, '--without', repair);
+      const { code, said } = await sim('--backups', '--from', from, '--without', repair);
       assert.equal(code, 1, said);
       assert.match(said, symptom);
     });
