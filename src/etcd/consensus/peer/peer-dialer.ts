@@ -26,8 +26,12 @@ import { RefusalLog } from '../../transport/tls/refusal-log.ts';
 import { readBody } from './http-responses.ts';
 import { ProxyRoutes } from './proxy-routes.ts';
 
-/** Go closes idle connections at its deadline, so this side must close them earlier. */
-const idle = { keepAlive: true, timeout: limits.peerDeadlineMs - 1_000, maxFreeSockets: 8 };
+/**
+ * Go closes idle connections at its deadline, so this side must close them earlier. Each lease call
+ * that a follower forwards takes a connection. With few idle ones, every burst of such calls would
+ * begin with hundreds of TLS handshakes, which hold up the heartbeats.
+ */
+const idle = { keepAlive: true, timeout: limits.peerDeadlineMs - 1_000, maxFreeSockets: 256 };
 
 export type PeerRequestOptions = Omit<RequestOptions, 'agent'>;
 
