@@ -192,6 +192,51 @@ test('an event that comes from an outdated index is not served after the walk', 
   await state.close();
 });
 
+const lastLeaf = ({ pages }: StoreMap): Buffer =>
+  pages.findLast(({ table, page }) => table === 'history' && isLeaf(page))!.page;
+
+/** Opens the sample after a deletion at revision 618, and a checkpoint that follows it. */
+async function openAfterDeletion(damaged: (map: StoreMap) => void): Promise<LiveState> {
+  const copy = await sample.copyTo(newDir());
+  for (const request of [{ deleteRange: { key: keyOf(2) } }, { leaseGrant: { ID: 2n, TTL: 9 } }]) {
+    const state = await copy.open({ walks: false });
+    void apply(state, request);
+    await state.close();
+  }
+  // The file is changed in place, because a copy that lacks pages does not open.
+  const file = await copy.file();
+  damaged(mapOf(file));
+  writeFileSync(join(await copy.stateDir(), dataName), file);
+  const state = await copy.open({ walks: true });
+  assert.match(state.damage.finding ?? '', /history|revision/);
+  assert.equal(state.current.store.currentRevision, 618);
+  return state;
+}
+
+test('a member whose history has lost its last record knows its revision, and takes writes', async () => {
+  const before = lastLeaf(mapOf(await sample.file()));
+  const state = await openAfterDeletion((map) => before.copy(lastLeaf(map), 8, 8));
+  const put = { key: keyOf(1), value: utf8Bytes('written again') };
+  await check(state, { put });
+  void apply(state, { put });
+  await state.current.backend.drain();
+  assert.match(range(state, { key: keyOf(1) }), /written again/);
+  assert.throws(() => state.current.store.changes(618, 10), DamageError);
+  await state.close();
+});
+
+for (const [what, damaged] of [
+  ['page', (map: StoreMap) => void lastLeaf(map).fill(0)],
+  ['key', ({ records }: StoreMap) => void (records.findLast(isOfHistory)!.key[2] = 1)],
+] as const) {
+  test(`a damaged last ${what} of the history refuses writes, and the member serves reads`, async () => {
+    const state = await openAfterDeletion(damaged);
+    assert.match(range(state, { key: keyOf(1) }), /later 1;/);
+    await assert.rejects(check(state, { put: { key: keyOf(1) } }), /the end of its history/);
+    await state.close();
+  });
+}
+
 test('a compaction waits while there is a finding, and a defragmentation fails', async () => {
   const state = await (await sample.copyTo(newDir(), damagedValue)).open({ walks: true });
   const { backend, store } = state.current;

@@ -115,7 +115,7 @@ export class StoreChecker implements DamageListener {
    */
   async verifyIndex(backend: ReplaceableBackend, signal: AbortSignal | undefined): Promise<void> {
     if (backend.hasChecksums !== true) return;
-    if (!backend.hasHoleIn('index')) {
+    if (backend.holesOf('index').length === 0) {
       const signals = signal ? [signal, this.#closing.signal] : [this.#closing.signal];
       const walk = this.#walkOf(backend, () => 0);
       const only = ['index', 'checksums'] as const;
@@ -125,7 +125,7 @@ export class StoreChecker implements DamageListener {
         },
       );
     }
-    if (backend.hasHoleIn('index')) throw this.errorAbout('the table index');
+    if (backend.holesOf('index').length > 0) throw this.errorAbout('the table index');
   }
 
   async close(): Promise<void> {

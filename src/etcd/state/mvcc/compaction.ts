@@ -1,7 +1,8 @@
 import { assert } from '../../../base/assert.ts';
-import { equalBytes } from '../../../base/bytes.ts';
+import { emptyBytes, equalBytes } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Pace } from '../../../base/pace.ts';
+import { DamageError } from '../../../proto/errors.ts';
 import { limits } from '../../config/limits.ts';
 import type { Backend, ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 import { KeyFilter } from '../../storage/backend/bulk-load/key-filter.ts';
@@ -9,7 +10,7 @@ import { ValueRef } from '../../storage/backend/value-ref.ts';
 import { findSpan, HashedSpans, type Span, spanRecordsMin } from './hashed-spans.ts';
 import { isTombstone, keyValueOf, readHistoryHeader } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
-import type { KeyIndex } from './key-index.ts';
+import { KeyIndex } from './key-index.ts';
 import { keyOf } from './key-value.ts';
 import { KvHasher } from './kv-hasher.ts';
 import { type ObsoleteRecord, ObsoleteRecords } from './obsolete-records.ts';
@@ -403,15 +404,29 @@ export function readRevisionMarks(txn: ReadTxn): {
     const value = txn.get('meta', name);
     return value === undefined ? -1 : parseEtcdRevisionKey(value).main;
   };
-  let last = 0;
-  for (const [key] of txn.range('history', historyKey(0, 0), undefined, {
-    reverse: true,
-    limit: 1,
-    keysOnly: true,
-  })) {
-    last = mainOf(key);
-  }
+  const last = lastRevisionOf(txn);
   return { last, scheduled: mark(scheduledCompactKey), finished: mark(finishedCompactKey) };
+}
+
+/**
+ * The history ends with the last revision. If that end is damaged, the index tells the revision
+ * too, because it has the newest version of each key, also of a deleted one until its compaction.
+ */
+function lastRevisionOf(txn: ReadTxn): number {
+  try {
+    const newestOnly = { reverse: true, limit: 1, keysOnly: true };
+    const [newest] = txn.range('history', historyKey(0, 0), undefined, newestOnly);
+    return newest === undefined ? 0 : mainOf(newest[0]);
+  } catch (error) {
+    if (!(error instanceof DamageError)) throw error;
+  }
+  const head = new IndexHead();
+  let last = 0;
+  for (const [, record] of new KeyIndex(txn).range(txn, emptyBytes, undefined)) {
+    head.read(record);
+    last = Math.max(last, head.main);
+  }
+  return last;
 }
 
 /** True if a compaction since the last full sweep may have left obsolete versions behind. */

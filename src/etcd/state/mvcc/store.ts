@@ -43,7 +43,7 @@ import { type ReadBounds, type ReadSteps, readBoundsDefault } from './sliced-rea
 import { StoreReads } from './store-reads.ts';
 import type { VersionScan } from './version-scan.ts';
 import { walk } from './walk.ts';
-import { checkWrite } from './write-check.ts';
+import { checkEndOfHistory, checkWrite } from './write-check.ts';
 import { MvccWriteTxn } from './write-txn.ts';
 
 export type { Change } from './change.ts';
@@ -303,7 +303,8 @@ export class MvccStore {
   checkWrite(request: Request, hasAuth = false, job?: () => Job): Promise<void> | undefined {
     if (this.isLoading) return undefined;
     const isThorough = this.#options.damage?.finding !== undefined;
-    const hasHoleInGraves = isThorough && this.#backend.hasHoleIn?.('graves') === true;
+    if (isThorough) checkEndOfHistory(this.#backend, this.#currentRevision);
+    const hasHoleInGraves = isThorough && Boolean(this.#backend.holesOf?.('graves').length);
     const parts = { backend: this.#backend, index: this.#index, bounds: this.#readBounds };
     const depth = { isThorough, hasHoleInGraves, hasAuth };
     return checkWrite(parts, request, depth, this.ahead, async () => {

@@ -18,6 +18,7 @@ import { shortKeyBytesMax } from './long-keys.ts';
 import { PrefetchKeys, type Request } from './prefetch-keys.ts';
 import type { ReadAhead } from './read-ahead.ts';
 import { keyRange } from './read-point.ts';
+import { historyKey } from './revision.ts';
 import type { ReadBounds } from './sliced-read.ts';
 
 type Keys = { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array };
@@ -81,6 +82,17 @@ export function checkWrite(
   backend.read((txn) => check.begin(txn, request));
   if (check.next !== undefined) step();
   return check.next && rest();
+}
+
+/** Every write appends to the history. Throws DamageError if its last page or key is damaged. */
+export function checkEndOfHistory(backend: Backend, currentRevision: number): void {
+  // Such a history has sound pages, but every miss in it fails.
+  if (backend.holesOf?.('history').some((hole) => hole.isOnlyIncomplete)) return;
+  try {
+    backend.read((txn) => txn.get('history', historyKey(currentRevision + 1, 0)));
+  } catch (error) {
+    throw error instanceof DamageError ? error.about('the end of its history') : error;
+  }
 }
 
 class WriteCheck {

@@ -219,8 +219,8 @@ export interface Backend {
   load(bucket: Bucket, keys: readonly Uint8Array[]): Promise<void>;
   /** Like `load`, for the first committed entries of a range. */
   loadRange(bucket: Bucket, range: RangeToLoad): Promise<LoadedRange>;
-  /** Whether a walk has found a damaged page in this table. */
-  hasHoleIn?(bucket: Bucket): boolean;
+  /** The places where a walk or a commit has found the tree of this table damaged. */
+  holesOf?(bucket: Bucket): readonly { readonly isOnlyIncomplete?: boolean }[];
   /** Must not be used while a `write` callback runs. */
   pin(): PinnedRead;
   /**

@@ -113,11 +113,6 @@ export class ReplaceableBackend implements Backend {
     return this.#live.backend.hasChecksums;
   }
 
-  /** True if a walk or a commit has found the tree of this table damaged. */
-  hasHoleIn(bucket: Bucket): boolean {
-    return this.holesOf(bucket).length > 0;
-  }
-
   holesOf(bucket: Bucket): readonly Hole[] {
     return this.#live.fence?.holesOf(bucket) ?? [];
   }
