@@ -49,6 +49,7 @@ export async function switchWhileBusy(t: TestContext, leaseCount: number) {
   await caughtUp(sites);
   await until('an expiry', async () => (await source.keysUnder('app/short/0')).length === 0);
 
+  const shortBefore = application.shortLeases;
   outputOf(await runReplica(sites, 'check'));
   const before = await source.calls();
   door.cut();
@@ -63,7 +64,8 @@ export async function switchWhileBusy(t: TestContext, leaseCount: number) {
     [...(await source.calls())].map(([name, count]) => [name, count - (before.get(name) ?? 0)]),
   );
   assert.ok((await source.revision()) > cutRevision, 'no lease expired in the pause');
-  return { ...sites, application, held, holder, locks, pauseMs, calls };
+  const newLeases = application.shortLeases - shortBefore;
+  return { ...sites, application, held, holder, locks, pauseMs, calls, newLeases };
 }
 
 /** Grants leases with a key each. */
@@ -84,6 +86,7 @@ class Application {
   /** The keys under `app/written` whose puts were acknowledged. */
   readonly written: string[] = [];
   readonly renewals = { kept: 0, lost: 0 };
+  shortLeases = 0;
   readonly #client: RootClient;
   #lastWriteMs = 0;
   #onWrite = (_pauseMs: number): void => {};
@@ -101,6 +104,7 @@ class Application {
     void this.#repeat(10, (turn) => this.#write(`app/written/${turn}`));
     void this.#repeat(shortLeaseEveryMs, async (turn) => {
       const { ID: lease } = await this.#client.ask(Lease.LeaseGrant, { TTL: 2 + (turn % 9) });
+      this.shortLeases += 1;
       await this.#client.ask(KV.Put, { key: utf8Bytes(`app/short/${turn}/key`), lease });
     });
     let next = 0;

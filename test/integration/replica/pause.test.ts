@@ -8,19 +8,21 @@ import { switchWhileBusy } from './busy-switch.ts';
 import { renewed } from './sites.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
-/** The command and the follower may each ask for the TTLs of the short leases that still live. */
-const callsMax = 400;
+/** The command and the follower may each ask for the TTL of a lease that the check has not seen. */
+const callsPerNewLease = 2;
+const otherCallsMax = 200;
 
 for (const leaseCount of [5_000, 50_000]) {
   test(`a switch keeps ${leaseCount} leases and a lock, with few calls in its pause`, {
     skip,
   }, async (t) => {
     const switched = await switchWhileBusy(t, leaseCount);
-    const { source, replica, application, held, holder, locks, calls } = switched;
+    const { source, replica, application, held, holder, locks, calls, newLeases } = switched;
 
     const made = [...calls].filter(([, count]) => count > 0);
     t.diagnostic(`${Math.round(switched.pauseMs)} ms: ${made.join(' ')}`);
     assert.equal(calls.get('HashKV'), 0);
+    const callsMax = otherCallsMax + callsPerNewLease * newLeases;
     assert.ok(made.reduce((sum, [, count]) => sum + count, 0) <= callsMax, made.join(' '));
 
     const { renewals } = application;
