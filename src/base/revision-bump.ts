@@ -28,5 +28,5 @@ export function revisionFloorAt(wallMs: number): number {
   return revision > timedRevisionMax ? 0 : revision;
 }
 
-/** Makes `backup restore` count time. It is a variable, because 0.8.0 would refuse a flag. */
+/** Makes `backup restore` count time. Only the operator sets it. */
 export const timedBumpVariable = 'ETCD_TS_RESTORE_TIMED_BUMP';

@@ -36,8 +36,8 @@ async function summaryAt(
   const connection = connectionTo(members, [url], LIMIT_MS);
   try {
     await connection.login();
-    const [request, deadline] = [{ changesOnly: true }, clock.wallMs() + LIMIT_MS];
-    const stream = await connection.serverStream(methods.Failover.Observe, request, deadline);
+    const deadline = clock.wallMs() + LIMIT_MS;
+    const stream = await connection.serverStream(methods.Failover.Observe, {}, deadline);
     const report = await new Promise<ObserveResponse | undefined>((resolve, reject) => {
       stream
         .on('error', reject)

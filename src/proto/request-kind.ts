@@ -34,6 +34,7 @@ const kinds = {
   downgradeVersionTest: 'DowngradeVersionTest',
   replay: 'Replay',
   promotion: 'Promotion',
+  revisionRaise: 'RevisionRaise',
 } as const satisfies Partial<Record<keyof InternalRaftRequestInit, string>>;
 
 export type RequestKind = (typeof kinds)[keyof typeof kinds];

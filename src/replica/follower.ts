@@ -244,8 +244,6 @@ export class Follower {
         return;
       } catch (error) {
         this.#troubled(jobs.replay, error);
-        // During an upgrade, another member may accept a step that one of 0.8 refuses.
-        if (isLarge && this.#noSpace === undefined) await replica.connection.leave();
         await clock.after(retryMs * Math.min(failures, 8), this.#over);
         await replica.refresh().catch(() => {});
         // A replica that has recovered from a lost quorum may be further back than this batch.

@@ -40,7 +40,7 @@ test('that range has no key that stays, and none that is put again', async () =>
   assert.equal(await stepOf('a b c', '-a -b -c +b'), 'a..a -b -c +b');
 });
 
-test('deletions after a put are listed, and so is all that a member of 0.8 would accept', async () => {
+test('deletions after a put are listed, and so is a short revision that also has a put', async () => {
   assert.equal(await stepOf('a b', '+m -a -b'), '+m -a -b');
   assert.equal(await stepOf('a b', '-a -b +m', 1), '-a -b +m');
 });

@@ -10,7 +10,7 @@ import type { Replica } from './sides.ts';
 const manyDeletions = 1_000;
 /** The tags, lengths and numbers of an encoded change are at most this. */
 const changeOverheadBytes = 48;
-/** A member of 0.8 takes a list of this size from a follower, but no range beside a list. */
+/** Above this size, a range beside the list is worth the reads that find it. */
 const listBytesUsualMax = 16 * 1024 * 1024;
 
 export function wholeStep({ revision, atMs, changes }: Revision): RevisionInit {

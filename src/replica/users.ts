@@ -1,5 +1,5 @@
 /** What a promotion and the status need to know of users. `users/user-copy.ts` copies them. */
-import { changedUsersText, differentUsersText } from '../base/reports/different-users.ts';
+import { changedUsersText } from '../base/reports/different-users.ts';
 import type { Connection } from '../client/connection.ts';
 import type { ReplicaRecord } from '../proto/generated/replicapb.ts';
 import { Refusal, type Sides } from './sides.ts';
@@ -22,5 +22,5 @@ export async function requireSameUsers(
 /** What differed when a follower last looked. Undefined if nothing did. */
 export function usersLeftText({ report, seededUsers }: ReplicaRecord): string | undefined {
   if (!report?.users || report.users === seededUsers) return undefined;
-  return `at the follower's last look, ${differentUsersText(report.usersLeft)}`;
+  return `at the follower's last look, ${report.usersLeft}`;
 }

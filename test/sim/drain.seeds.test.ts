@@ -157,7 +157,7 @@ test("a report that another member serves counts only with the token of the memb
     };
     const denied = 'etcdserver: permission denied';
     assert.equal(await report(''), denied);
-    const observed = await client.stream(follower, Failover.Observe, { changesOnly: true });
+    const observed = await client.stream(follower, Failover.Observe, {});
     const token = (await observed.next(1_000))?.outage?.token ?? '';
     assert.deepEqual([await report(''), await report(`${token}0`)], [denied, denied]);
     assert.equal(follower.dismissals, 0);

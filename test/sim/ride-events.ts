@@ -151,7 +151,7 @@ async function observed(cluster: Cluster, fault: () => Promise<void>): Promise<v
       if (answer instanceof Error) throw answer;
       return answer;
     };
-    const stream = await client.stream(node, methods.Failover.Observe, { changesOnly: true });
+    const stream = await client.stream(node, methods.Failover.Observe, {});
     while (!isOver && stream.isOpen) {
       const last = await stream.next(500);
       if (last === undefined) continue;

@@ -7376,6 +7376,9 @@ spec:
                       type: integer
                       description: The newest data format that its image opens, if it says so.
                       format: int64
+                    release:
+                      type: string
+                      description: The release that its members report.
                 assignedUserIds:
                   type: boolean
                   description: True if the pods leave their user IDs to the platform.
@@ -7641,6 +7644,10 @@ spec:
                 highestRevision:
                   type: integer
                   description: The highest revision that was seen of this cluster ID. A lower one means lost writes.
+                  format: int64
+                revisionDroppedFrom:
+                  type: integer
+                  description: Its value at a drop that is not acknowledged.
                   format: int64
                 restoring:
                   type: object

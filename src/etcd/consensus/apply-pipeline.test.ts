@@ -71,7 +71,7 @@ function setUp(results: readonly AppliedEntry[] | Error, alarmRaised = Promise.r
       publishPrepared: () => {},
       publish: (changes) => void done.push(`publish ${changes.map(({ main }) => main).join()}`),
     },
-    policy: { applied: () => {} },
+    policy: { applied: () => {}, bumped: () => {} },
     clock,
     timing: untimed,
     turns: systemTurns,

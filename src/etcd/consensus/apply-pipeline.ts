@@ -9,6 +9,7 @@ import { limits } from '../config/limits.ts';
 import { unrefusableJob } from '../scheduling/job.ts';
 import type { Scheduler } from '../scheduling/scheduler.ts';
 import type { AppliedEntry, Outcome, OwnRequest } from '../state/apply/applier.ts';
+import type { Bump } from '../state/apply/bump.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { Change } from '../state/mvcc/store.ts';
 import type { WatchHub } from '../state/watch/watch-hub.ts';
@@ -25,8 +26,7 @@ export interface PipelineOwner {
   /** The empty entry that starts a leader's term was applied. */
   leaderEntryApplied(term: number): void;
   compactionStarted(compaction: NonNullable<AppliedEntry['compaction']>): void;
-  /** A forced promotion was applied. */
-  revisionBumped(): void;
+  revisionBumped(bump: Bump): void;
   /** An entry exceeded the quota. Resolves once the alarm is raised or cannot be; never rejects. */
   raiseAlarm(alarm: AlarmRequest): Promise<void>;
 }
@@ -39,7 +39,7 @@ type PipelineOptions = {
     WatchHub,
     'followRights' | 'publish' | 'prepare' | 'publishPrepared' | 'restored'
   >;
-  readonly policy: Pick<SnapshotPolicy, 'applied'>;
+  readonly policy: Pick<SnapshotPolicy, 'applied' | 'bumped'>;
   readonly clock: Clock;
   readonly turns: Pick<Turns, 'yieldToLoop'>;
   readonly scheduler: Scheduler;
@@ -140,7 +140,8 @@ export class ApplyPipeline implements StateMachine {
     let hasBumped = false;
     for (const entry of applied) {
       this.#finish(entry);
-      hasBumped ||= entry.hasBumped;
+      if (entry.bump !== undefined) policy.bumped(entry.index);
+      hasBumped ||= entry.bump !== undefined;
       for (const change of entry.changes) changes.push(change);
     }
     hub.followRights(auth);
@@ -155,7 +156,7 @@ export class ApplyPipeline implements StateMachine {
     if (entry.confChange !== undefined) owner.confChangeApplied(entry.confChange.change);
     if (entry.leaderNoop) owner.leaderEntryApplied(entry.term);
     if (entry.compaction !== undefined) owner.compactionStarted(entry.compaction);
-    if (entry.hasBumped) owner.revisionBumped();
+    if (entry.bump !== undefined) owner.revisionBumped(entry.bump);
     if (entry.alarmToRaise === undefined) return this.#tellCaller(entry);
     this.#options.proposals.appliedWithoutAnswer(entry.requestId);
     // As in etcd, the alarm is already raised when the client gets its no-space error.

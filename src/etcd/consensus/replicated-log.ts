@@ -6,6 +6,7 @@ import { humanBytes } from '../../base/text/human-bytes.ts';
 import type { AlarmRequest } from '../../proto/generated/etcdserverpb.ts';
 import type { ConfChange } from '../../proto/generated/raftpb.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
+import type { Bump } from '../state/apply/bump.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { Machine } from '../state/machine.ts';
 import type { Member } from '../state/membership/member.ts';
@@ -43,8 +44,8 @@ type Events = {
   leadershipEnded: [];
   /** The member list may have changed, by an entry that adds or removes one or by a snapshot. */
   peersUpdated: [];
-  /** This member has applied a forced promotion. */
-  revisionBumped: [];
+  /** This member has applied a forced promotion, or has raised its revision. */
+  revisionBumped: [bump: Bump];
   /** This member has applied its own removal from the cluster. */
   removed: [];
   /** The disk or the state machine failed, so the member must stop. */
@@ -199,8 +200,8 @@ export class ReplicatedLog
     compaction.done.catch((error: unknown) => this.fail(error));
   }
 
-  revisionBumped(): void {
-    this.emit('revisionBumped');
+  revisionBumped(bump: Bump): void {
+    this.emit('revisionBumped', bump);
   }
 
   async raiseAlarm(alarm: AlarmRequest): Promise<void> {

@@ -84,6 +84,20 @@ test('state is synced, then the marker, then old segments go', async () => {
   assert.deepEqual(done, ['checkpoint 100', 'marker 100', 'release 100']);
 });
 
+test('the checkpoint after a bump writes a marker and cuts the log, and the next does not', async () => {
+  const { applied, done, clock, policy } = setUp();
+  policy.start();
+  for (const index of [3, 5, 7]) {
+    if (index === 5) policy.bumped(4);
+    applied(index);
+    clock.advance(index === 7 ? 5_000 : 1_000);
+    await turns(2);
+  }
+  const ofBump = ['checkpoint 5', 'marker 5', 'cut 4', 'release 5'];
+  assert.deepEqual(done, ['checkpoint 3', ...ofBump, 'checkpoint 7']);
+  await policy.stop();
+});
+
 test('a marker raises the log’s commit index to its own, and never lowers it', async () => {
   const { applied, wal, done } = setUp();
   applied(100);

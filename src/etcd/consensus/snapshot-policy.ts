@@ -85,6 +85,8 @@ export class SnapshotPolicy {
   /** Members that got a snapshot and have not caught up with the entries after it. */
   readonly #receivers = new Set<bigint>();
   #stopStep: (() => void) | undefined;
+  /** The index of the last entry that has bumped the revision. */
+  #bumpIndex = 0;
 
   /** `snapshotIndex`: the newest marker that the WAL already has. */
   constructor(options: PolicyOptions, snapshotIndex: number) {
@@ -117,13 +119,26 @@ export class SnapshotPolicy {
     const isLong =
       this.#bytesSinceMarker >= REPLICATED_BYTES_MAX ||
       (raft.firstIndex > 1 && position.index - this.#snapshotted >= LAST_MARKER_ENTRIES_MIN);
-    if (!(isUnneeded && isLong) && !state.awaitsMarker(position.index)) return;
+    if (!(isUnneeded && isLong) && !this.#awaitsMarker(position.index)) return;
     try {
       await state.checkpoint();
       await this.#saveMarker(position);
     } catch (error) {
       log.warn('failed to save a last snapshot; the next start reads more of the log', { error });
     }
+  }
+
+  /**
+   * Go etcd and earlier releases cannot apply that entry. So the next checkpoint writes a marker
+   * after it and cuts the log there: no start replays it, and a member that joins gets a snapshot.
+   */
+  bumped(index: number): void {
+    this.#bumpIndex = index;
+  }
+
+  #awaitsMarker(index: number): boolean {
+    const coversBump = this.#snapshotted < this.#bumpIndex && this.#bumpIndex <= index;
+    return coversBump || this.#options.state.awaitsMarker(index);
   }
 
   /** Called after each batch; `bytes` is what its entries hold in memory. */
@@ -198,6 +213,7 @@ export class SnapshotPolicy {
     const { bytes, steps } = this.#sinceCheckpoint;
     return (
       steps < LIGHT_LOAD.steps &&
+      this.#bumpIndex <= this.#checkpointed &&
       this.#appliedBefore - this.#checkpointed < LIGHT_LOAD.entries &&
       Math.max(bytes, this.#options.state.growthSinceCheckpointBytes()) < LIGHT_LOAD.bytes
     );
@@ -226,10 +242,12 @@ export class SnapshotPolicy {
     this.#checkpointed = position.index;
     const entries = position.index - this.#snapshotted;
     const isDue = entries >= this.#options.config.snapshotCount || bytes >= MARKER_BYTES;
-    if (!isDue && !this.#options.state.awaitsMarker(position.index)) return;
+    if (!isDue && !this.#awaitsMarker(position.index)) return;
     this.#bytesSinceMarker -= bytes;
     await this.#saveMarker(position);
     this.#snapshotted = position.index;
+    const hasBump = this.#options.raft.firstIndex <= this.#bumpIndex;
+    if (hasBump && this.#bumpIndex <= position.index) this.#compactLog(this.#bumpIndex);
     await this.#options.wal.releaseBefore(position.index);
     this.#options.log.info('saved snapshot to disk', { snapshot_index: position.index });
   }

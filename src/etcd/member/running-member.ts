@@ -7,6 +7,7 @@ import type { VersionSource } from '../api/http/version.ts';
 import type { Config } from '../config/config.ts';
 import type { PeerTransport } from '../consensus/peer/transport.ts';
 import { ReplicatedLog } from '../consensus/replicated-log.ts';
+import type { Bump } from '../state/apply/bump.ts';
 import type { AuthStore } from '../state/auth/auth-store.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { versionText } from '../state/membership/etcd-version.ts';
@@ -108,7 +109,7 @@ export class RunningMember implements Participant {
     });
     replicatedLog.on('leaderChanged', () => metrics.server.leaderChanges.inc());
     replicatedLog.on('removed', () => this.removed());
-    replicatedLog.on('revisionBumped', () => this.#renewOrigin());
+    replicatedLog.on('revisionBumped', (bump) => this.#renewOrigin(bump));
     replicatedLog.on('failed', (error) => this.#fail(error));
     this.config = config;
     this.log = log;
@@ -318,11 +319,9 @@ export class RunningMember implements Participant {
   }
 
   /** Records a new origin after a forced promotion. Without it, a restore must name its history. */
-  #renewOrigin(): void {
-    const { state, dir, environment } = this.#opened;
-    const { promotion } = state.current.replica.record ?? {};
-    if (promotion === undefined) return;
-    this.#origin = bumpedOrigin(this.#origin, promotion, environment.random);
+  #renewOrigin(bump: Bump): void {
+    const { dir, environment } = this.#opened;
+    this.#origin = bumpedOrigin(this.#origin, bump, environment.random);
     this.#originWritten = writeOrigin(
       environment.disk,
       join(dir.root, 'member'),

@@ -150,7 +150,7 @@ function confirmLoss(
 
 async function ask(call: CommandContext, cluster: Cluster, request: Request): Promise<void> {
   const { api, stopAsked } = call;
-  let id = promotionRequestId(request);
+  const id = promotionRequestId(request);
   const read = async (): Promise<Cluster | undefined> => {
     const stored = await api.get<StoredObject>(resources.etcdCluster, cluster.metadata);
     return stored?.metadata?.uid === cluster.metadata.uid ? clusterOf(stored) : undefined;
@@ -168,9 +168,7 @@ async function ask(call: CommandContext, cluster: Cluster, request: Request): Pr
   };
   try {
     const promote = replacingPatch(storedRequest(cluster), request);
-    const stored = await requestChange(call, cluster, { spec: { replica: { promote } } });
-    // The CRD of 0.8.0 drops `acceptLoss`.
-    id = promotionRequestId(clusterOf(stored).spec.replica?.promote ?? request);
+    await requestChange(call, cluster, { spec: { replica: { promote } } });
     const options = { pollMs: POLL_MS, staysInEffect: request.force };
     await follow(call, cluster, () => (stop ? Promise.race([stop, look()]) : look()), options);
   } catch (error) {

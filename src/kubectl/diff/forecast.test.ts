@@ -133,7 +133,7 @@ test('a second restore is not forecast to take the revision back', async () => {
   const again = { ...restore, replaces: world.cluster.status?.clusterID };
   const told = await checkForecast(world, operator, () => world.change({ restore: again }));
   assert.match(summary(told), /^stop start restart; retain; pause; all keys/);
-  assert.doesNotMatch(summary(told), /the revision is below/);
+  assert.doesNotMatch(summary(told), /the revision went back/);
 });
 
 test('a restore in memory does not wait for the pod of a replaced member on a dead node', async () => {

@@ -215,8 +215,8 @@ const blocked = {
       'Remove it, or [replace the data](../guides/standby.md#going-back).',
     ],
     UnsupportedMembers: [
-      'A member is not removed or rebuilt while members run a release [before 0.8](versions.md#members-before-08), or the spec names such an image in place of another.',
-      'Set an image of 0.8 or later.',
+      'A member is not removed or rebuilt while members run a release [before 0.9](versions.md#members-before-09), or the spec names such an image in place of another.',
+      'Set an image of 0.9 or later.',
     ],
     RefusedForReplica: [
       'A replica can be neither restored in place nor given an image before 0.8.',

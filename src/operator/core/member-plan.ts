@@ -75,6 +75,8 @@ export type MemberPlan = MemberTemplate &
     readonly claimName?: string | undefined;
     /** The backup to restore before the founding member's first start. */
     readonly restore?: RestoreSource | undefined;
+    /** The image that does so. */
+    readonly restoreImage?: string | undefined;
     /** For a restore in place: the value of `declaredNamesVariable`. */
     readonly declaredNames?: string | undefined;
     /** Root's Secret, with which a founder enables authentication before it serves a client. */

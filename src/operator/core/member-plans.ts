@@ -1,8 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { DeclaredNames } from '../../base/reports/reserved-users.ts';
-import { revisionFloorAt } from '../../base/revision-bump.ts';
 import { bytesOf } from '../../base/text/quantity.ts';
-import { type RestoreSource, seedOf } from '../api/cluster/restore.ts';
 import { foundsWithAuth, rootSecret } from '../api/cluster/users.ts';
 import type { EtcdRole } from '../api/users/etcd-role.ts';
 import type { EtcdUser } from '../api/users/etcd-user.ts';
@@ -23,6 +21,7 @@ import type { ObservedWorkload } from './observed.ts';
 import { type MemberIdentity } from './state.ts';
 import type { PlanInput, StepInput } from './step.ts';
 import { keptImage } from './template/data-format.ts';
+import { backupImage } from './template/release.ts';
 import { volumeQuota } from './template/volume-quota.ts';
 
 /** The plan of one member. Its bootstrap and its volume are fixed, and so are passed in. */
@@ -36,26 +35,21 @@ export function memberPlan(
   const { peerUrl } = identity;
   const initial = bootstrap.initialCluster.find((one) => one.name === name)?.peerUrl ?? peerUrl;
   const isFounder = bootstrap.initialClusterState === 'new';
-  const restore = isFounder ? founderSource(input) : undefined;
+  const restore = isFounder ? bootstrapSource(cluster) : undefined;
   const kept = keptImage(input, name);
+  const { image } = kept ?? state.template;
+  const restoreImage = backupImage(cluster, image, input.settings.defaultImage);
   return {
     ...{ name, bootstrap, volumeId, ...identity, ...state.template },
     // A member on an empty disk must find its own URL in its initial cluster list.
     peerUrl: initial.startsWith('https:') ? securedUrl(peerUrl) : plainUrl(peerUrl),
     ...quotaOf(input, name),
     claimName: observed.volumes.find(({ id }) => id === volumeId)?.name,
-    ...(restore && { restore, ...declaredNamesOf(input) }),
+    ...(restore && { restore, restoreImage, ...declaredNamesOf(input) }),
     ...(isFounder && foundsWithAuth(cluster) && { rootSecret: rootSecret(cluster) }),
     ...kept,
     templateHash: founderHash((kept ?? state).templateHash, restore),
   };
-}
-
-/** The bump counts from the operator's clock too, because the image of 0.8.0 does not read its own. */
-function founderSource({ cluster, nowMs }: PlanInput): RestoreSource | undefined {
-  const source = bootstrapSource(cluster);
-  if (source === undefined || seedOf(source)) return source;
-  return { ...source, bumpFrom: Math.max(source.bumpFrom ?? 0, revisionFloorAt(nowMs)) };
 }
 
 /** Linux starts no process with a variable above 128 KiB, and Kubernetes needs `$` doubled. */

@@ -6,6 +6,7 @@ import {
   inputOf,
   type MemberOptions,
   observedOf,
+  podSettings,
   streamOf,
 } from '../../../test/support/operator/operator-fixtures.ts';
 import { doing, formed, Passes } from '../../../test/support/operator/reconcile-rows.ts';
@@ -22,31 +23,28 @@ function on(image: string): MemberOptions {
 }
 
 const allOn = (image: string) => Object.fromEntries(names.map((name) => [name, on(image)]));
-const reporting = (...formats: readonly number[]) => ({
-  streams: formats.map((dataFormat, at) =>
-    streamOf(`main-${at}`, BigInt(at + 1), 1n, { dataFormat }),
-  ),
+const reporting = (...releases: readonly string[]) => ({
+  streams: releases.map((release, at) => streamOf(`main-${at}`, BigInt(at + 1), 1n, { release })),
 });
 const isWarned = ({ status }: ReconcileResult): boolean =>
   status.warningDetails?.some(({ reason }) => reason === 'UnsupportedMembers') === true;
 
-for (const [tag, formats, isTooOld] of [
-  ['v0.7.0', [], true],
+for (const [tag, releases, isTooOld] of [
+  ['v0.8.0', [], true],
   ['0.1.0@sha256:00', [], true],
-  ['dev', [3, 3, 3], true],
-  ['dev', [4, 4, 3], true],
-  ['dev', [0], true],
+  ['dev', ['earlier', 'earlier', 'earlier'], true],
+  ['dev', ['0.10.0', '0.9', 'earlier'], true],
   ['dev', [], false],
-  ['dev', [4, 4, 4], false],
-  ['v0.8.0', [], false],
+  ['dev', ['0.9', '0.9', '0.10.0'], false],
+  ['v0.9.1', [], false],
   ['v0.10.0', [], false],
-  ['v1.0.7', [5], false],
+  ['v1.0.7', ['1.0.7'], false],
   ['20.7.1', [], false],
 ] as const) {
-  test(`members of ${tag} that report [${formats.join()}] are ${isTooOld ? 'not ' : ''}removed`, () => {
+  test(`members of ${tag} that report [${releases.join()}] are ${isTooOld ? 'not ' : ''}removed`, () => {
     const image = `x:${tag}`;
     const passes = new Passes({ image, size: 2 }, allOn(image));
-    passes.more = reporting(...formats);
+    passes.more = reporting(...releases);
     const result = passes.after(0);
     assert.equal(isWarned(result), isTooOld);
     assert.match(
@@ -56,18 +54,35 @@ for (const [tag, formats, isTooOld] of [
   });
 }
 
-test('a reported format holds while no stream is open, and until the members report another', () => {
+test('a reported release holds while no stream is open, and until the members report another', () => {
   const passes = new Passes({ image: 'x:dev' }, allOn('x:dev'));
-  const warned = [reporting(3, 3, 3), {}, reporting(4, 4, 4), {}].map((more) => {
+  const warned = [reporting('earlier'), {}, reporting('0.9'), {}].map((more) => {
     passes.more = more;
     return isWarned(passes.after(1));
   });
   assert.deepEqual(warned, [true, true, false, false]);
 });
 
+for (const [image, release, isOwn] of [
+  ['x:v0.8.0', '0.10.0', false],
+  ['x@sha256:00', 'earlier', false],
+  ['x@sha256:00', '0.9', true],
+] as const) {
+  test(`${image}, reporting ${release}, is restored by ${isOwn ? 'its own' : 'the default'} image`, () => {
+    const passes = new Passes({ image }, allOn(image));
+    passes.more = reporting(release);
+    passes.after(1);
+    const restore = { destination: { pvc: { claimName: 'backups' } }, name: 'b', replaces: 'c1' };
+    passes.spec = { image, restore };
+    const trial = passes.after(1).actions.find((action) => action.kind === 'try-restore');
+    const expected = isOwn ? image : podSettings.defaultImage;
+    assert.equal(trial?.image, expected);
+  });
+}
+
 test('the workload of a member that has left does not count', () => {
   const left = { ...on('x:v0.7.0'), listed: false, report: false } as const;
-  const passes = new Passes({ image: 'x:v0.8.0' }, { ...allOn('x:v0.8.0'), 'main-3': left });
+  const passes = new Passes({ image: 'x:v0.9.0' }, { ...allOn('x:v0.9.0'), 'main-3': left });
   const result = passes.after(0);
   assert.deepEqual([isWarned(result), doing(result)], [false, 'delete-member main-3']);
 });

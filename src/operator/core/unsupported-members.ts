@@ -1,36 +1,28 @@
 /**
- * The operator supports members from 0.8 on. It may misjudge an earlier one, so it withholds the
+ * The operator supports members from 0.9 on. It may misjudge an earlier one, so it withholds the
  * steps that give data up, and names the upgrade. All other work goes on.
  */
 
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import { withRemedies } from '../api/conditions.ts';
 import { oncePer } from '../resources/memoize.ts';
-import { lastReportOf } from './observed.ts';
 import { otherImagePatch } from './operations/remedy.ts';
 import { requester, type Turn } from './operations/request.ts';
 import type { MemberState } from './state.ts';
 import { fail, type PlanInput, type Reporter } from './step.ts';
 import { askedImage, hasUnsupportedTag, memberImage } from './template/image.ts';
+import { releaseIn, releaseMin, reportedRelease } from './template/release.ts';
 import { persistentWarning } from './warnings.ts';
 
-/** The data format that 0.8 reports. */
-const formatMin = 4;
 const reason = 'UnsupportedMembers';
 
 /** An image whose age is unknown counts as supported. */
 export function isUnsupportedImage(input: PlanInput, image: string): boolean {
-  const { cluster, observed, settings, state } = input;
+  const { settings } = input;
   if (settings.ignoresImages) return false;
   if (hasUnsupportedTag(image, settings.defaultImage)) return true;
-  const reported = state.members.flatMap(({ workload, pod }) => {
-    if (workload?.image !== image || pod?.templateHash !== workload.templateHash) return [];
-    return lastReportOf(observed, pod)?.dataFormat ?? [];
-  });
-  // The status has an earlier report, for the times when no stream is open.
-  const good = cluster.status?.lastGoodTemplate;
-  const recorded = (good?.image === image && good.dataFormat) || formatMin;
-  return (reported.length > 0 ? Math.min(...reported) : recorded) < formatMin;
+  const reported = reportedRelease(input, image);
+  return reported !== undefined && releaseIn(reported) < releaseMin;
 }
 
 /** A volume without a workload has no image, and neither has a Go member of a takeover. */
@@ -40,7 +32,7 @@ const problemOf = oncePer((input: PlanInput): string | undefined => {
   );
   if (images.length === 0) return undefined;
   const named = [...new Set(images)].join(' and ');
-  return `members run ${named}, and the operator supports only 0.8 or later`;
+  return `members run ${named}, and the operator supports only 0.9 or later`;
 });
 
 /** Whether the manifest names a supported image, even if its update waits or was rolled back. */
@@ -87,7 +79,7 @@ export const refuseImage = requester({ order: 'Last' }, ({ cluster, settings, st
   const asked = askedImage(cluster, settings.defaultImage, kept);
   if (asked === kept || settings.ignoresImages || !hasUnsupportedTag(asked, settings.defaultImage))
     return [];
-  const message = `image ${asked} is refused: the operator supports only 0.8 or later`;
+  const message = `image ${asked} is refused: the operator supports only 0.9 or later`;
   const command = settings.advice.patch(cluster, { ...otherImagePatch, image: kept });
   const outcome = withRemedies(fail(reason, message), {
     action: 'To take the change back',

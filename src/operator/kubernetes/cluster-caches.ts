@@ -12,6 +12,7 @@ import { readEtcdUser } from '../api/users/etcd-user.ts';
 import { type ObservedNode, readNode } from '../core/observed/placement.ts';
 import type { DeclaredAccess } from '../core/observed/users.ts';
 import { currentImage, memberImage } from '../core/template/image.ts';
+import { backupImage } from '../core/template/release.ts';
 import { foreignPolicySelector } from '../features/network/io/read-foreign-policies.ts';
 import { type CachesOptions, Informer } from '../kubernetes-client/informers.ts';
 import { nameOf } from '../kubernetes-client/kubernetes-client.ts';
@@ -135,10 +136,11 @@ export class ClusterCaches implements WriteCache {
     return parsed?.kind === 'cluster' ? parsed.cluster : undefined;
   }
 
-  /** The image that the members run, or will run once created. */
+  /** The image for backups: as a rule, the one that the members run or will run once created. */
   imageOf(cluster: EtcdCluster, defaultImage: string): string {
     const workloads = this.objectsOf(cluster).statefulSets.map(readWorkload);
-    return memberImage(cluster, defaultImage, currentImage(workloads));
+    const image = memberImage(cluster, defaultImage, currentImage(workloads));
+    return backupImage(cluster, image, defaultImage);
   }
 
   keys(): readonly string[] {

@@ -179,6 +179,7 @@ export class FailoverStreams {
       millisSinceLeaderHeard: leaderSilenceMs,
       storageWarnings: last.storageWarnings.slice(0, STORAGE_WARNINGS_MAX),
       dataFormat: last.dataFormat,
+      release: releaseOf(last),
       ...(last.fullVolumeBytes > 0 && { fullVolumeBytes: last.fullVolumeBytes }),
       ...(last.isReplica && { isReplica: true }),
       ...(last.clients && { clients: last.clients }),
@@ -312,6 +313,12 @@ export function isSameTarget(one: StreamTarget, other: StreamTarget): boolean {
 
 function leads({ leaderId, header }: ObserveResponse): boolean {
   return leaderId === header?.memberId;
+}
+
+/** The text goes into the status, so only a version is taken from it. */
+function releaseOf({ release, heartbeatMillis }: ObserveResponse): string {
+  const version = /^\d{1,4}\.\d{1,4}\.\d{1,4}/.exec(release)?.[0];
+  return version ?? (heartbeatMillis > 0 ? '0.9' : 'earlier');
 }
 
 function missesLeaderOrPeer(report: ObserveResponse | undefined): boolean {

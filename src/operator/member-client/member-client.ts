@@ -3,7 +3,7 @@ import type { Channel, Method } from '../../client/channel.ts';
 import { mentions } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import type { Member, StatusResponse } from '../../proto/generated/etcdserverpb.ts';
-import type { ObserveRequestInit, ObserveResponse } from '../../proto/generated/etcdtspb.ts';
+import type { ObserveResponse } from '../../proto/generated/etcdtspb.ts';
 import { MemberChannel, type TlsContexts } from './member-channel.ts';
 import type { MemberCredentials, UserCredentials } from './member-credentials.ts';
 import {
@@ -119,8 +119,6 @@ export class MemberClient {
 
   /** Reports until the returned function is called or the stream ends; `onEnd` is called at most once. */
   observe(onReport: (report: ObserveResponse) => void, onEnd: (error: Error) => void): () => void {
-    // Without it, a member of 0.8 reports on every heartbeat.
-    const request = { changesOnly: true };
     let cancel = (): void => {};
     let isCancelled = false;
     const report = (one: ObserveResponse): void => {
@@ -133,7 +131,7 @@ export class MemberClient {
         if (isCancelled) return new Error('cancelled');
         const token = this.#token();
         const ended = await new Promise<Error>((resolve) => {
-          cancel = this.#openStream(request, token, report, resolve);
+          cancel = this.#openStream(token, report, resolve);
         });
         if (logins === LOGINS_MAX) return ended;
         await this.#loginAfter(ended, token);
@@ -164,14 +162,13 @@ export class MemberClient {
   }
 
   #openStream(
-    request: ObserveRequestInit,
     token: string | undefined,
     onReport: (report: ObserveResponse) => void,
     onEnd: (error: Error) => void,
   ): () => void {
     const { channel, done } = this.#channel.forCall();
     this.#observed = channel;
-    const stream = channel.serverStream(bounded(Failover.Observe), request, { token });
+    const stream = channel.serverStream(bounded(Failover.Observe), {}, { token });
     let wasOpen = false;
     stream.on('data', (report: ObserveResponse) => {
       wasOpen = true;

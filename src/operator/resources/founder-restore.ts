@@ -138,11 +138,9 @@ export function sourceArguments(location: string, source: RestoreSource): readon
     name === undefined ? location : `${location}${name}.snapshot`,
     ...(toRevision === undefined ? [] : [`--to-revision=${toRevision}`]),
     ...(toTime === undefined ? [] : [`--to-time=${toTime}`]),
-    // Without the flag, the image of 0.8.0 would take the newest snapshot alone.
     ...(takesLatest(source) ? ['--latest'] : []),
     ...(clusterID === undefined ? [] : [`--cluster-id=${clusterID}`]),
     ...(history === undefined ? [] : [`--history=${history}`]),
-    // An image that lacks this flag fails. It would ignore a variable, and restore every tenant.
     ...(keyPrefix === undefined ? [] : [`--key-prefix=${keyPrefix}`]),
     ...(identity !== undefined && 'path' in identity ? [`--identity-file=${identity.path}`] : []),
   ];
@@ -165,13 +163,13 @@ export function restorePart(
   const { place } = fetch;
   const resultFile = '/dev/termination-log';
   const flags = restoreFlags(plan, { dataDir, state: `$(${state.name})`, resultFile });
-  const { image, imagePullPolicy, securityContext, volumeMounts = [] } = member;
+  const { imagePullPolicy, securityContext, volumeMounts = [] } = member;
   const resources = restore.pod?.resources ?? member.resources;
   return {
     initContainers: [
       {
         name: restoreContainerName,
-        ...(image !== undefined && { image }),
+        image: plan.restoreImage ?? plan.image,
         ...(imagePullPolicy !== undefined && { imagePullPolicy }),
         command: ['etcd-ts', ...fetch.command],
         args: [...fetch.args.map(literal), ...flags],

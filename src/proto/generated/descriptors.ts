@@ -1,7 +1,7 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
 import type { EnumDescriptor, MessageDescriptor, ServiceDescriptor } from '../descriptor.ts';
 import { decodeAlarmRequest, decodeAlarmResponse, decodeAuthDisableRequest, decodeAuthDisableResponse, decodeAuthEnableRequest, decodeAuthEnableResponse, decodeAuthRoleAddRequest, decodeAuthRoleAddResponse, decodeAuthRoleDeleteRequest, decodeAuthRoleDeleteResponse, decodeAuthRoleGetRequest, decodeAuthRoleGetResponse, decodeAuthRoleGrantPermissionRequest, decodeAuthRoleGrantPermissionResponse, decodeAuthRoleListRequest, decodeAuthRoleListResponse, decodeAuthRoleRevokePermissionRequest, decodeAuthRoleRevokePermissionResponse, decodeAuthStatusRequest, decodeAuthStatusResponse, decodeAuthUserAddRequest, decodeAuthUserAddResponse, decodeAuthUserChangePasswordRequest, decodeAuthUserChangePasswordResponse, decodeAuthUserDeleteRequest, decodeAuthUserDeleteResponse, decodeAuthUserGetRequest, decodeAuthUserGetResponse, decodeAuthUserGrantRoleRequest, decodeAuthUserGrantRoleResponse, decodeAuthUserListRequest, decodeAuthUserListResponse, decodeAuthUserRevokeRoleRequest, decodeAuthUserRevokeRoleResponse, decodeAuthenticateRequest, decodeAuthenticateResponse, decodeCompactionRequest, decodeCompactionResponse, decodeDefragmentRequest, decodeDefragmentResponse, decodeDeleteRangeRequest, decodeDeleteRangeResponse, decodeDowngradeRequest, decodeDowngradeResponse, decodeHashKVRequest, decodeHashKVResponse, decodeHashRequest, decodeHashResponse, decodeLeaseGrantRequest, decodeLeaseGrantResponse, decodeLeaseKeepAliveRequest, decodeLeaseKeepAliveResponse, decodeLeaseLeasesRequest, decodeLeaseLeasesResponse, decodeLeaseRevokeRequest, decodeLeaseRevokeResponse, decodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveResponse, decodeMemberAddRequest, decodeMemberAddResponse, decodeMemberListRequest, decodeMemberListResponse, decodeMemberPromoteRequest, decodeMemberPromoteResponse, decodeMemberRemoveRequest, decodeMemberRemoveResponse, decodeMemberUpdateRequest, decodeMemberUpdateResponse, decodeMoveLeaderRequest, decodeMoveLeaderResponse, decodePutRequest, decodePutResponse, decodeRangeRequest, decodeRangeResponse, decodeRangeStreamResponse, decodeSnapshotRequest, decodeSnapshotResponse, decodeStatusRequest, decodeStatusResponse, decodeTxnRequest, decodeTxnResponse, decodeWatchRequest, decodeWatchResponse, encodeAlarmRequest, encodeAuthDisableRequest, encodeAuthEnableRequest, encodeAuthRoleAddRequest, encodeAuthRoleDeleteRequest, encodeAuthRoleGetRequest, encodeAuthRoleGrantPermissionRequest, encodeAuthRoleListRequest, encodeAuthRoleRevokePermissionRequest, encodeAuthStatusRequest, encodeAuthUserAddRequest, encodeAuthUserChangePasswordRequest, encodeAuthUserDeleteRequest, encodeAuthUserGetRequest, encodeAuthUserGrantRoleRequest, encodeAuthUserListRequest, encodeAuthUserRevokeRoleRequest, encodeAuthenticateRequest, encodeCompactionRequest, encodeDefragmentRequest, encodeDeleteRangeRequest, encodeDowngradeRequest, encodeHashKVRequest, encodeHashRequest, encodeLeaseGrantRequest, encodeLeaseKeepAliveRequest, encodeLeaseLeasesRequest, encodeLeaseRevokeRequest, encodeLeaseTimeToLiveRequest, encodeMemberAddRequest, encodeMemberListRequest, encodeMemberPromoteRequest, encodeMemberRemoveRequest, encodeMemberUpdateRequest, encodeMoveLeaderRequest, encodePutRequest, encodeRangeRequest, encodeSnapshotRequest, encodeStatusRequest, encodeTxnRequest, encodeWatchRequest } from './etcdserverpb.ts';
-import { decodeAccessRequest, decodeAccessResponse, decodeChangeUsersRequest, decodeChangeUsersResponse, decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodePromoteRequest, decodeQuotasRequest, decodeQuotasResponse, decodeReplayRequest, decodeReplicaStateRequest, decodeReplicaStateResponse, decodeReportServingRequest, decodeReportServingResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeAccessRequest, encodeChangeUsersRequest, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodePromoteRequest, encodeQuotasRequest, encodeReplayRequest, encodeReplicaStateRequest, encodeReportServingRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
+import { decodeAccessRequest, decodeAccessResponse, decodeChangeUsersRequest, decodeChangeUsersResponse, decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodePromoteRequest, decodeQuotasRequest, decodeQuotasResponse, decodeRaiseRevisionRequest, decodeRaiseRevisionResponse, decodeReplayRequest, decodeReplicaStateRequest, decodeReplicaStateResponse, decodeReportServingRequest, decodeReportServingResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeAccessRequest, encodeChangeUsersRequest, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodePromoteRequest, encodeQuotasRequest, encodeRaiseRevisionRequest, encodeReplayRequest, encodeReplicaStateRequest, encodeReportServingRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
 import { decodeHealthCheckRequest, decodeHealthCheckResponse, decodeHealthListRequest, decodeHealthListResponse, encodeHealthCheckRequest, encodeHealthListRequest } from './healthpb.ts';
 import { decodeCampaignRequest, decodeCampaignResponse, decodeLeaderRequest, decodeLeaderResponse, decodeProclaimRequest, decodeProclaimResponse, decodeResignRequest, decodeResignResponse, encodeCampaignRequest, encodeLeaderRequest, encodeProclaimRequest, encodeResignRequest } from './v3electionpb.ts';
 import { decodeLockRequest, decodeLockResponse, decodeUnlockRequest, decodeUnlockResponse, encodeLockRequest, encodeUnlockRequest } from './v3lockpb.ts';
@@ -444,6 +444,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'downgrade_version_test', jsonName: 'downgradeVersionTest', number: 9900, type: 'message', repeated: false, typeName: 'etcdserverpb.DowngradeVersionTestRequest' },
     { name: 'replay', jsonName: 'replay', number: 15000, type: 'message', repeated: false, typeName: 'replica.v1.Step' },
     { name: 'promotion', jsonName: 'promotion', number: 15001, type: 'message', repeated: false, typeName: 'replica.v1.Promotion' },
+    { name: 'revision_raise', jsonName: 'revisionRaise', number: 15002, type: 'message', repeated: false, typeName: 'replica.v1.RevisionRaise' },
   ],
   'etcdserverpb.EmptyResponse': [],
   'etcdserverpb.InternalAuthenticateRequest': [
@@ -497,9 +498,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
   'etcdts.v1.DrainResponse': [
     { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
   ],
-  'etcdts.v1.ObserveRequest': [
-    { name: 'changes_only', jsonName: 'changesOnly', number: 1, type: 'bool', repeated: false },
-  ],
+  'etcdts.v1.ObserveRequest': [],
   'etcdts.v1.ObserveResponse': [
     { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
     { name: 'leader_id', jsonName: 'leaderId', number: 2, type: 'uint64', repeated: false, big: true },
@@ -521,6 +520,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'outage', jsonName: 'outage', number: 18, type: 'message', repeated: false, typeName: 'etcdts.v1.Outage' },
     { name: 'is_replica', jsonName: 'isReplica', number: 19, type: 'bool', repeated: false },
     { name: 'damage', jsonName: 'damage', number: 20, type: 'string', repeated: false },
+    { name: 'release', jsonName: 'release', number: 21, type: 'string', repeated: false },
   ],
   'etcdts.v1.Outage': [
     { name: 'cause', jsonName: 'cause', number: 1, type: 'string', repeated: false },
@@ -579,6 +579,12 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'auth_revision', jsonName: 'authRevision', number: 3, type: 'uint64', repeated: false },
     { name: 'users', jsonName: 'users', number: 4, type: 'message', repeated: true, typeName: 'authpb.User' },
     { name: 'roles', jsonName: 'roles', number: 5, type: 'message', repeated: true, typeName: 'authpb.Role' },
+  ],
+  'etcdts.v1.RaiseRevisionRequest': [
+    { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
+  ],
+  'etcdts.v1.RaiseRevisionResponse': [
+    { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
   ],
   'etcdts.v1.ReplicaStateRequest': [
     { name: 'serializable', jsonName: 'serializable', number: 1, type: 'bool', repeated: false },
@@ -929,6 +935,9 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'is_forced', jsonName: 'isForced', number: 4, type: 'bool', repeated: false },
     { name: 'bumped_revision', jsonName: 'bumpedRevision', number: 5, type: 'int64', repeated: false },
     { name: 'request_id', jsonName: 'requestId', number: 6, type: 'string', repeated: false },
+  ],
+  'replica.v1.RevisionRaise': [
+    { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
   ],
   'snappb.Snapshot': [
     { name: 'crc', jsonName: 'crc', number: 1, type: 'uint32', repeated: false },
@@ -1557,6 +1566,17 @@ export const methods = {
       encodeRequest: encodeAccessRequest,
       decodeRequest: decodeAccessRequest,
       decodeResponse: decodeAccessResponse,
+    },
+    RaiseRevision: {
+      name: 'RaiseRevision',
+      path: '/etcdts.v1.Data/RaiseRevision',
+      kind: 'unary',
+      request: 'etcdts.v1.RaiseRevisionRequest',
+      response: 'etcdts.v1.RaiseRevisionResponse',
+      routes: [],
+      encodeRequest: encodeRaiseRevisionRequest,
+      decodeRequest: decodeRaiseRevisionRequest,
+      decodeResponse: decodeRaiseRevisionResponse,
     },
   },
   Replica: {

@@ -4,7 +4,7 @@ import { type Draft, encodeWith, Reader, type Writer } from '../wire.ts';
 import { readPermission, readUserAddOptions, type Permission, type PermissionInit, type UserAddOptions, type UserAddOptionsInit, writePermission, writeUserAddOptions } from './authpb.ts';
 import { readClusterMemberAttrSetRequest, readClusterVersionSetRequest, readDowngradeInfoSetRequest, type ClusterMemberAttrSetRequest, type ClusterMemberAttrSetRequestInit, type ClusterVersionSetRequest, type ClusterVersionSetRequestInit, type DowngradeInfoSetRequest, type DowngradeInfoSetRequestInit, writeClusterMemberAttrSetRequest, writeClusterVersionSetRequest, writeDowngradeInfoSetRequest } from './membershippb.ts';
 import { readEvent, readKeyValue, type Event, type EventInit, type KeyValue, type KeyValueInit, writeEvent, writeKeyValue } from './mvccpb.ts';
-import { readPromotion, readStep, type Promotion, type PromotionInit, type Step, type StepInit, writePromotion, writeStep } from './replicapb.ts';
+import { readPromotion, readRevisionRaise, readStep, type Promotion, type PromotionInit, type RevisionRaise, type RevisionRaiseInit, type Step, type StepInit, writePromotion, writeRevisionRaise, writeStep } from './replicapb.ts';
 
 export const RangeRequest_SortOrder = {
   NONE: 0,
@@ -5619,9 +5619,10 @@ export interface InternalRaftRequest {
   readonly clusterMemberAttrSet: ClusterMemberAttrSetRequest | undefined;
   readonly downgradeInfoSet: DowngradeInfoSetRequest | undefined;
   readonly downgradeVersionTest: DowngradeVersionTestRequest | undefined;
-  /** These are ours. Only the log of a replica has them. */
+  /** These are ours. Only the log of a replica has the first two. */
   readonly replay: Step | undefined;
   readonly promotion: Promotion | undefined;
+  readonly revisionRaise: RevisionRaise | undefined;
 }
 export type InternalRaftRequestInit = {
   readonly ID?: bigint | undefined;
@@ -5658,6 +5659,7 @@ export type InternalRaftRequestInit = {
   readonly downgradeVersionTest?: DowngradeVersionTestRequestInit | undefined;
   readonly replay?: StepInit | undefined;
   readonly promotion?: PromotionInit | undefined;
+  readonly revisionRaise?: RevisionRaiseInit | undefined;
 };
 
 export function encodeInternalRaftRequest(m: InternalRaftRequestInit): Uint8Array {
@@ -5703,6 +5705,7 @@ function newInternalRaftRequest(): Draft<InternalRaftRequest> {
     downgradeVersionTest: undefined,
     replay: undefined,
     promotion: undefined,
+    revisionRaise: undefined,
   };
 }
 
@@ -5913,6 +5916,12 @@ export function readInternalRaftRequest(r: Reader, into: InternalRaftRequest | u
         r.leave(outer);
         break;
       }
+      case 120018: {
+        const outer = r.enter();
+        m.revisionRaise = readRevisionRaise(r, m.revisionRaise);
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -5921,6 +5930,12 @@ export function readInternalRaftRequest(r: Reader, into: InternalRaftRequest | u
 }
 
 export function writeInternalRaftRequest(w: Writer, m: InternalRaftRequestInit): void {
+  if (m.revisionRaise !== undefined) {
+    const end = w.size();
+    writeRevisionRaise(w, m.revisionRaise);
+    w.uint(w.size() - end);
+    w.byte(7); w.byte(169); w.byte(210);
+  }
   if (m.promotion !== undefined) {
     const end = w.size();
     writePromotion(w, m.promotion);

@@ -191,13 +191,8 @@ export function writeDrainResponse(w: Writer, m: DrainResponseInit): void {
   }
 }
 
-export interface ObserveRequest {
-  /** Ignored. Without it, a member of 0.8 reports on every heartbeat. */
-  readonly changesOnly: boolean;
-}
-export type ObserveRequestInit = {
-  readonly changesOnly?: boolean | undefined;
-};
+export type ObserveRequest = object;
+export type ObserveRequestInit = object;
 
 export function encodeObserveRequest(m: ObserveRequestInit): Uint8Array {
   return encodeWith(writeObserveRequest, m);
@@ -207,9 +202,7 @@ export function decodeObserveRequest(bytes: Uint8Array): ObserveRequest {
 }
 
 function newObserveRequest(): Draft<ObserveRequest> {
-  return {
-    changesOnly: false,
-  };
+  return {};
 }
 
 export function readObserveRequest(r: Reader, into: ObserveRequest | undefined): ObserveRequest {
@@ -217,10 +210,6 @@ export function readObserveRequest(r: Reader, into: ObserveRequest | undefined):
   while (r.pos < r.end) {
     const tag = r.tag();
     switch (tag) {
-      case 8: {
-        m.changesOnly = r.bool();
-        break;
-      }
       default:
         r.skip(tag);
     }
@@ -228,10 +217,7 @@ export function readObserveRequest(r: Reader, into: ObserveRequest | undefined):
   return m;
 }
 
-export function writeObserveRequest(w: Writer, m: ObserveRequestInit): void {
-  if (m.changesOnly !== undefined && m.changesOnly !== false) {
-    w.bool(m.changesOnly); w.byte(8);
-  }
+export function writeObserveRequest(_w: Writer, _m: ObserveRequestInit): void {
 }
 
 export interface ObserveResponse {
@@ -251,7 +237,7 @@ export interface ObserveResponse {
   readonly storageWarnings: readonly StorageWarning[];
   /** The newest data format that the member opens; it refuses later ones. */
   readonly dataFormat: number;
-  /** The member's heartbeat interval; never 0. */
+  /** The member's heartbeat interval. It is 0 only from members before 0.9. */
   readonly heartbeatMillis: number;
   /** How many peers have been silent for 2.5 heartbeats: a follower's leader, a leader's followers. */
   readonly missedPeers: number;
@@ -267,6 +253,8 @@ export interface ObserveResponse {
   readonly isReplica: boolean;
   /** What the member has found damaged in its store, in one sentence; empty without a finding. */
   readonly damage: string;
+  /** The member's version of etcd-ts, such as 0.10.0. Empty before 0.10. */
+  readonly release: string;
 }
 export type ObserveResponseInit = {
   readonly header?: ResponseHeaderInit | undefined;
@@ -289,6 +277,7 @@ export type ObserveResponseInit = {
   readonly outage?: OutageInit | undefined;
   readonly isReplica?: boolean | undefined;
   readonly damage?: string | undefined;
+  readonly release?: string | undefined;
 };
 
 export function encodeObserveResponse(m: ObserveResponseInit): Uint8Array {
@@ -320,6 +309,7 @@ function newObserveResponse(): Draft<ObserveResponse> {
     outage: undefined,
     isReplica: false,
     damage: '',
+    release: '',
   };
 }
 
@@ -416,6 +406,10 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
         m.damage = r.string();
         break;
       }
+      case 170: {
+        m.release = r.string();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -424,6 +418,9 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
 }
 
 export function writeObserveResponse(w: Writer, m: ObserveResponseInit): void {
+  if (m.release !== undefined && m.release !== '') {
+    w.string(m.release); w.byte(1); w.byte(170);
+  }
   if (m.damage !== undefined && m.damage !== '') {
     w.string(m.damage); w.byte(1); w.byte(162);
   }
@@ -1280,6 +1277,96 @@ export function writeAccessResponse(w: Writer, m: AccessResponseInit): void {
   if (m.enabled !== undefined && m.enabled !== false) {
     w.bool(m.enabled); w.byte(16);
   }
+  if (m.header !== undefined) {
+    const end = w.size();
+    writeResponseHeader(w, m.header);
+    w.uint(w.size() - end);
+    w.byte(10);
+  }
+}
+
+export interface RaiseRevisionRequest {
+  /** Nothing happens if the cluster has reached it. */
+  readonly revision: number;
+}
+export type RaiseRevisionRequestInit = {
+  readonly revision?: number | undefined;
+};
+
+export function encodeRaiseRevisionRequest(m: RaiseRevisionRequestInit): Uint8Array {
+  return encodeWith(writeRaiseRevisionRequest, m);
+}
+export function decodeRaiseRevisionRequest(bytes: Uint8Array): RaiseRevisionRequest {
+  return readRaiseRevisionRequest(new Reader(bytes), undefined);
+}
+
+function newRaiseRevisionRequest(): Draft<RaiseRevisionRequest> {
+  return {
+    revision: 0,
+  };
+}
+
+export function readRaiseRevisionRequest(r: Reader, into: RaiseRevisionRequest | undefined): RaiseRevisionRequest {
+  const m = (into as Draft<RaiseRevisionRequest> | undefined) ?? newRaiseRevisionRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.revision = r.int64Clamped();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeRaiseRevisionRequest(w: Writer, m: RaiseRevisionRequestInit): void {
+  if (m.revision !== undefined && m.revision !== 0) {
+    w.int(m.revision); w.byte(8);
+  }
+}
+
+export interface RaiseRevisionResponse {
+  readonly header: ResponseHeader | undefined;
+}
+export type RaiseRevisionResponseInit = {
+  readonly header?: ResponseHeaderInit | undefined;
+};
+
+export function encodeRaiseRevisionResponse(m: RaiseRevisionResponseInit): Uint8Array {
+  return encodeWith(writeRaiseRevisionResponse, m);
+}
+export function decodeRaiseRevisionResponse(bytes: Uint8Array): RaiseRevisionResponse {
+  return readRaiseRevisionResponse(new Reader(bytes), undefined);
+}
+
+function newRaiseRevisionResponse(): Draft<RaiseRevisionResponse> {
+  return {
+    header: undefined,
+  };
+}
+
+export function readRaiseRevisionResponse(r: Reader, into: RaiseRevisionResponse | undefined): RaiseRevisionResponse {
+  const m = (into as Draft<RaiseRevisionResponse> | undefined) ?? newRaiseRevisionResponse();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.header = readResponseHeader(r, m.header);
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeRaiseRevisionResponse(w: Writer, m: RaiseRevisionResponseInit): void {
   if (m.header !== undefined) {
     const end = w.size();
     writeResponseHeader(w, m.header);

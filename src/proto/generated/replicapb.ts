@@ -22,7 +22,7 @@ export interface ReplicaRecord {
   readonly promotedIndex: number;
   /** The last planned promotion that the operator has asked for. */
   readonly request: PromotionRequest | undefined;
-  /** Some request to the source had at least this size, and some transaction this many operations. A member of 0.8 does not count them. */
+  /** Some request to the source had at least this size, and some transaction this many operations. */
   readonly requestBytes: number;
   readonly txnOps: number;
   /** The present by the clock of the last report: its time, plus the time since the member applied it. A reader takes the later of this and its own clock, so that no wrong clock hides a lag. */
@@ -1312,6 +1312,49 @@ export function writePromotion(w: Writer, m: PromotionInit): void {
   if (m.leaseSum !== undefined && m.leaseSum !== 0n) {
     w.big(m.leaseSum); w.byte(16);
   }
+  if (m.revision !== undefined && m.revision !== 0) {
+    w.int(m.revision); w.byte(8);
+  }
+}
+
+/** The entry of Data.RaiseRevision. It does for any cluster what a forced promotion does for a replica. */
+export interface RevisionRaise {
+  readonly revision: number;
+}
+export type RevisionRaiseInit = {
+  readonly revision?: number | undefined;
+};
+
+export function encodeRevisionRaise(m: RevisionRaiseInit): Uint8Array {
+  return encodeWith(writeRevisionRaise, m);
+}
+export function decodeRevisionRaise(bytes: Uint8Array): RevisionRaise {
+  return readRevisionRaise(new Reader(bytes), undefined);
+}
+
+function newRevisionRaise(): Draft<RevisionRaise> {
+  return {
+    revision: 0,
+  };
+}
+
+export function readRevisionRaise(r: Reader, into: RevisionRaise | undefined): RevisionRaise {
+  const m = (into as Draft<RevisionRaise> | undefined) ?? newRevisionRaise();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.revision = r.int64Clamped();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeRevisionRaise(w: Writer, m: RevisionRaiseInit): void {
   if (m.revision !== undefined && m.revision !== 0) {
     w.int(m.revision); w.byte(8);
   }

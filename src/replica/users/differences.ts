@@ -16,7 +16,6 @@ const remedies = {
   invalid: 'the range is empty, so it cannot be granted here: revoke it at the source',
   earlier: 'either side may have changed before copying began: make them equal',
   restored: 'nothing is copied from it: seed a new replica',
-  release: 'a member of the replica is etcd-ts 0.8: upgrade it, or make the same changes',
 } as const;
 
 export type Cause = keyof typeof remedies;

@@ -98,7 +98,7 @@ export class SourceUsers {
   }
 }
 
-export function unlessUnimplemented(error: unknown): undefined {
+function unlessUnimplemented(error: unknown): undefined {
   if (!isUnimplemented(error)) throw error;
   return undefined;
 }
@@ -117,7 +117,7 @@ export const emptyFingerprints: readonly string[] = [
   shortDigest([]),
 ];
 
-/** The record's `seededUsers`, by which a follower of 0.8 tells a change too. */
+/** The record's `seededUsers`, which tells whether the source has changed since the seed. */
 export async function usersFingerprint(source: Source, connection: Connection): Promise<string> {
   const version = await versionAt(source, connection);
   if (version !== undefined) return versionFingerprint(version);

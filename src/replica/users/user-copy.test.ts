@@ -308,14 +308,6 @@ test('after a seed by 0.8, earlier changes are copied unless either side may hav
   assert.equal(await sites.follow(), '');
 });
 
-test('a member of 0.8 copies nothing, and a change is reported with that reason', async () => {
-  const sites = new UserSites(...seeded);
-  const old = { lacks: ['replica ChangeUsers', 'replica Access'] };
-  assert.equal(await sites.follow(old), '');
-  sites.source.change('-user ann');
-  assert.match(await sites.follow(old), /0\.8: upgrade it/);
-});
-
 test('a source with older users, or with an older revision, deletes nothing', async () => {
   const sites = await following();
   sites.source.change('user bob b0');

@@ -22,7 +22,6 @@ import { type Caller, OwnUsers, type Plan, planCopy, type Wanted } from './plan.
 import {
   emptyFingerprints,
   SourceUsers,
-  unlessUnimplemented,
   usersFingerprint,
   versionFingerprint,
 } from './source-users.ts';
@@ -32,8 +31,6 @@ import { wantedAsRecorded, wantedFrom } from './wanted.ts';
 export type UsersReport = { readonly users: string; readonly usersLeft: string };
 
 const lookEveryMs = 2_000;
-/** For a replica whose members cannot copy. */
-const compareEveryMs = 30_000;
 /** A change takes three or four rounds. After this many, the next look goes on. */
 const roundsMax = 50;
 /** A snapshot costs the source a read of all its data, so a larger one is taken less often. */
@@ -48,7 +45,7 @@ export class UserCopy {
   #seen: AccessVersion | undefined;
   #snapshot: AccessState | undefined;
   /** These are by the monotonic clock. */
-  readonly #dueMs = { look: 0, comparison: 0, snapshot: 0 };
+  readonly #dueMs = { look: 0, snapshot: 0 };
   #lacksPasswordsMs = Infinity;
 
   constructor(sides: Sides) {
@@ -58,17 +55,12 @@ export class UserCopy {
 
   /** A follower's step. */
   async turn(source: Connection): Promise<void> {
-    const { replica, clock, say } = this.#sides;
+    const { clock, say } = this.#sides;
     const nowMs = clock.monotonicMs();
     if (nowMs < this.#dueMs.look) return;
     this.#dueMs.look = nowMs + lookEveryMs;
-    const own = await this.#ask({}).catch(unlessUnimplemented);
-    if (own === undefined) {
-      await replica.connection.leave();
-      if (nowMs < this.#dueMs.comparison) return;
-      this.#dueMs.comparison = nowMs + compareEveryMs;
-    }
-    const isSame = own && this.#seen && compareVersions(versionOf(own), this.#seen) === 0;
+    const own = await this.#ask({});
+    const isSame = this.#seen && compareVersions(versionOf(own), this.#seen) === 0;
     if (isSame && !(await this.#source.mayHaveChanged(source))) return;
     const { usersLeft: before } = this.report;
     const { usersLeft } = await this.look(source, 'follow');
@@ -116,8 +108,7 @@ export class UserCopy {
 
   async #copy(source: Connection, how: string): Promise<readonly Difference[]> {
     const { replica, say } = this.#sides;
-    const status = await this.#ask({}).catch(unlessUnimplemented);
-    if (status === undefined) return await this.#compareWithSeed(source);
+    const status = await this.#ask({});
     const caller = { name: status.caller, hasOwnPassword: replica.hasOwnLogin };
     const reader = new AccessReader(this.#sides.source);
     for (let [round, sent] = [1, '']; ; round += 1) {
@@ -169,16 +160,12 @@ export class UserCopy {
 
   async #begin(source: Connection, own: OwnUsers, wanted: Wanted): Promise<Plan> {
     const { seededUsers } = this.#sides.replica.record;
-    const differences = await this.#compareWithSeed(source, 'waiting');
+    const users = await usersFingerprint(this.#sides.source, source);
+    const differences: Difference[] =
+      users === seededUsers ? [] : [{ cause: 'waiting', fact: ['version', users] }];
     const mine: Unchanged = versionFingerprint(own.state) === seededUsers ? 'replica' : 'neither';
     const changes = beginRecord(own, wanted, differences.length === 0 ? 'source' : mine);
     return { changes, differences };
-  }
-
-  async #compareWithSeed(source: Connection, cause: Difference['cause'] = 'release') {
-    const users = await usersFingerprint(this.#sides.source, source);
-    const differences: Difference[] = [{ cause, fact: ['version', users] }];
-    return users === this.#sides.replica.record.seededUsers ? [] : differences;
   }
 
   #ask(request: ChangeUsersRequestInit) {

@@ -8,8 +8,6 @@ import { revisionBump } from '../../../src/base/revision-bump.ts';
 import { freePort } from '../../support/network/ports.ts';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
-import { missingRelease, releasedProgram } from '../../support/processes/released.ts';
-import { tryProgram } from '../../support/processes/run-program.ts';
 import { DbWorld } from '../../support/storage/db-fixture.ts';
 import { foundInFiles } from '../../support/storage/found-in-files.ts';
 import { until } from '../../support/until.ts';
@@ -115,7 +113,7 @@ test('only the live keys of the prefix and their leases move, behind a new passw
 });
 
 test('a move leaves the destination to its source, and members agree on a prefix', {
-  skip: skip || missingRelease(),
+  skip,
 }, async (t) => {
   const { world, place, backup, save, restore } = commands(t);
   const source = await world.member('etcd-ts', 'source');
@@ -151,14 +149,6 @@ test('a move leaves the destination to its source, and members agree on a prefix
   assert.match(after.stderr, new RegExp(`passing over cluster ${own.clusterId}`));
   const named = await restore('named', `--cluster-id=${own.clusterId}`);
   assert.deepEqual([named['history'], named['revision']], [own.history, 4 + revisionBump]);
-
-  const old = (...flags: readonly string[]) =>
-    tryProgram(releasedProgram('0.8.0'), [
-      ...['backup', 'restore', place, '--latest', `--data-dir=${world.path('old')}`, ...flags],
-    ]);
-  assert.match((await old(prefix)).stderr, /unknown flag: --key-prefix/);
-  assert.match((await old()).stderr, /several clusters: say --cluster-id/);
-  assert.equal((await old(`--cluster-id=${whole.clusterId}`)).code, 0);
 
   const urlOf = (name: string) => `http://127.0.0.1:${name === 'x' ? 1 : 2}`;
   const member = (dir: string, name: string, ...flags: readonly string[]) =>

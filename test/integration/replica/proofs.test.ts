@@ -92,7 +92,7 @@ test('a large deletion beside a put is replayed in either order, also by a membe
       await source.client().ask(KV.Txn, { success });
     }
   const replica = await startReplica(t, source);
-  await replica.cluster.addMember('voter', 'etcd-ts-0.8.0');
+  await replica.cluster.addMember('voter', 'etcd-ts-0.9.0');
   const marker = { requestPut: { key: b('marker') } };
   await source.client().ask(KV.Txn, { success: [{ requestDeleteRange: prefix('first') }, marker] });
   await source.client().ask(KV.Txn, { success: [marker, { requestDeleteRange: prefix('later') }] });

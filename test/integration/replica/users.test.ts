@@ -129,7 +129,7 @@ test('a switch of authentication at the source is reported, and not copied', {
   await reads(sites.replica, appLogin, 'other', denied);
 });
 
-test('a replica that 0.8 has seeded goes on, and its member of 0.8 gets the same users', {
+test('a replica that 0.8 has seeded goes on, and its member of 0.9 gets the same users', {
   skip,
 }, async (t) => {
   const sites = await seeded(t, 'etcd-ts');
@@ -142,7 +142,7 @@ test('a replica that 0.8 has seeded goes on, and its member of 0.8 gets the same
   const seeding = ['replica', 'seed', ...source.flags({ urls: source.urls }), `--name=${name}`];
   outputOf(await tryProgram(releasedProgram('0.8.0'), [...seeding, ...own]));
   await replica.cluster.restart(first);
-  const old = await replica.cluster.addMember('voter', 'etcd-ts-0.8.0');
+  const old = await replica.cluster.addMember('voter', 'etcd-ts-0.9.0');
   await source.etcdctl('user', 'add', 'bob:bob-secret');
   await source.etcdctl('user', 'grant-role', 'bob', 'app');
   startFollower(t, sites);

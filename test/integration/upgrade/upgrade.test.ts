@@ -4,9 +4,11 @@ import { globSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { seededRandom } from '../../../src/base/random.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { dataFormat, newerFormatExitCode } from '../../../src/version.ts';
 import { Ledger } from '../../faults/crash/ledger.ts';
 import { Load } from '../../faults/crash/load.ts';
+import { call } from '../../faults/damage/calls.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { MemberProcess } from '../../support/processes/member-process.ts';
@@ -36,6 +38,22 @@ for (const version of ['0.8.0', lastRelease])
       assert.equal(await until('a read', () => cluster.client(old).get('a')), 'kept');
     }),
   );
+
+test(`${lastRelease} joins and restarts after the revision was raised`, { skip }, (t) =>
+  withCluster(t, { size: 1, kind: 'etcd-ts' }, async (cluster) => {
+    const first = cluster.member(0);
+    await cluster.client(first).put('a', 'kept');
+    await call(cluster.client(first), methods.Data.RaiseRevision, { revision: 1_000 });
+    await first.logs(/saved snapshot to disk/);
+    const joined = await cluster.addMember('voter', released);
+    await first.kill('SIGKILL');
+    cluster.members[0] = new MemberProcess({ ...first.config, kind: released });
+    await cluster.restart(cluster.member(0));
+    const { header } = await until('a write', () => cluster.client(joined).put('b', 'later'));
+    assert.equal(header?.revision, 1_001);
+    await cluster.assertSameState();
+  }),
+);
 
 test('the server and `db` refuse data of a newer format, and change no file', { skip }, (t) =>
   withCluster(t, { size: 1, kind: 'etcd-ts' }, async (cluster) => {

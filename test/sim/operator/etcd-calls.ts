@@ -14,7 +14,7 @@ import { fail } from './replica-model.ts';
 import { type Handler, on, refuse } from './rpc.ts';
 import { OldWorld } from './takeover-model.ts';
 
-const { Cluster, Failover, KV, Maintenance } = methods;
+const { Cluster, Data, Failover, KV, Maintenance } = methods;
 
 export function clusterHandlers(world: World, name: string, ownId: bigint): readonly Handler[] {
   const { store } = world;
@@ -74,6 +74,8 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
         );
       store.defragment(name);
     }),
+    // No fault of the model takes all members back, and a raise would cost every client its watches.
+    on(Data.RaiseRevision, () => world.accuse('raises a revision that has not gone back')),
     on(Failover.Drain, () => {}),
     on(Failover.ForgetLeader, ({ leaderId, term }) => {
       if (term === world.term && world.runs(leaderId) && leaderId === world.leader) {

@@ -32,7 +32,7 @@ import { listOf, type Pod } from './objects.ts';
 import type { Wire } from './platform.ts';
 import { refuse } from './rpc.ts';
 import { OldWorld } from './takeover-model.ts';
-import { formatOf } from './updates.ts';
+import { formatOf, releaseOf } from './updates.ts';
 
 /**
  * What the operator sees of members with users while it has no token. With `no voters` their
@@ -137,6 +137,7 @@ export class WorldMembers implements Members {
         ...(this.#world.replica.isActiveOn(volume) && { isReplica: true as const }),
         ...this.#world.findings.report(volume),
         dataFormat: formatOf(pod),
+        release: releaseOf(pod),
         clients: clientsOf(this.#world, pod),
         millisSinceLeaderHeard: isLed ? this.#leaderSilenceMs(memberId) : 60_000,
       };

@@ -101,7 +101,7 @@ export class ReplicaJudge {
   judgeRequest(request: PromotionRequest): void {
     const { id, reason, isForced, untilMs } = request;
     if (isForced && untilMs >= this.#world.clock.wallMs())
-      this.#world.accuse('asks a question that a follower of 0.8.0 may answer with a promotion');
+      this.#world.accuse('asks a question with a time limit that lets a follower promote');
     if (isForced) this.#questioned.add(forcedValueOf(id));
     else this.#sent.add(valueOf(id));
     if (reason !== '') this.noteRefusal(request);

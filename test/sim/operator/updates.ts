@@ -17,8 +17,8 @@ import { largerQuotaOption } from './store-model.ts';
 
 /** No other image opens what this one has written. */
 const newer = 'registry.example/etcd-ts:v0.99.0';
-/** The last release, which has the formats of the default image. */
-const previous = 'registry.example/etcd-ts:v0.8.0';
+/** Another release that has the formats of the default image. */
+const compatible = 'registry.example/etcd-ts:v0.10.1';
 /** The operator does not support this one, and it does not know replicas. */
 export const oldImage = 'registry.example/etcd-ts:v0.7.0';
 const flawPattern = /mistyped|withdrawn|crashes|hangs/;
@@ -35,6 +35,10 @@ export const schedules = [readEtcdBackupSchedule(schedule)];
 export function formatOf({ manifest }: Pod): number {
   const { image = '' } = serverOf(manifest);
   return image.includes(newer) ? 5 : image === oldImage ? 3 : 4;
+}
+
+export function releaseOf({ manifest }: Pod): string {
+  return serverOf(manifest).image === oldImage ? 'earlier' : '0.10.0';
 }
 
 /** The last line of a server that fails. The old image gives no code. */
@@ -60,7 +64,7 @@ export function changeUpdate(world: World): void {
   };
   const changes = [
     { image: pick(random, [newer, podSettings.defaultImage]) },
-    { image: previous },
+    { image: compatible },
     { image: `${newer}-${pick(random, ['mistyped', 'withdrawn', 'withdrawn', 'crashes'])}` },
     { etcdOptions: [`--host-whitelist=${pick(random, ['crashes', 'hangs'])}`] },
     { etcdOptions: ['--host-whitelist=crashes'], image: newer },

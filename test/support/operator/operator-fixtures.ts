@@ -268,6 +268,7 @@ export function streamOf(
     readonly lastIndex?: number;
     readonly storageWarnings?: readonly StorageWarning[];
     readonly dataFormat?: number;
+    readonly release?: string;
     readonly outage?: OutageCause;
     readonly damage?: string;
   } = {},
@@ -287,6 +288,7 @@ export function streamOf(
       millisSinceLeaderHeard: more.silenceMs ?? 20,
       storageWarnings: more.storageWarnings ?? [],
       dataFormat: more.dataFormat ?? 4,
+      release: more.release ?? '0.10.0',
       receivedMs: startMs - (more.ageMs ?? 10),
     },
   };

@@ -119,6 +119,8 @@ function subject(action: Action): string {
       return action.reason;
     case 'disarm-corrupt':
       return `${action.memberId}`;
+    case 'raise-revision':
+      return `${action.revision}`;
     case 'save-backup':
       return action.place;
     case 'try-restore':

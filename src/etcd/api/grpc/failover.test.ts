@@ -28,7 +28,7 @@ test('observing reports at once and on a change, until it is over', async () => 
 test('an observer hears of changes, and of nothing else', () => {
   const member = new RpcMember();
   const stream = member.open('/etcdts.v1.Failover/Observe');
-  stream.onMessage(failoverpb.encodeObserveRequest({ changesOnly: true }));
+  stream.onMessage(failoverpb.encodeObserveRequest({}));
   const after = (ms: number) => {
     member.clock.advance(ms);
     return stream.written.splice(0).map(failoverpb.decodeObserveResponse);
@@ -81,7 +81,7 @@ test('ForgetLeader returns its outcome and the current leader', async () => {
 test('an outage is reported when it begins, changes its cause and ends, also in Status', async () => {
   const member = new RpcMember();
   const stream = member.open('/etcdts.v1.Failover/Observe');
-  stream.onMessage(failoverpb.encodeObserveRequest({ changesOnly: true }));
+  stream.onMessage(failoverpb.encodeObserveRequest({}));
   stream.written.length = 0;
   const cannotServe = 'etcdserver: this member cannot serve, because';
   for (const [cause, errors] of [

@@ -85,12 +85,12 @@ type HandledOrRefused = {
   LeaderKey: 'key' | 'rev' | 'lease';
 
   HealthCheckRequest: 'service';
-  ObserveRequest: 'changesOnly';
   ForgetLeaderRequest: 'leaderId' | 'term' | 'campaign';
   ReportServingRequest: 'token' | 'memberId';
   TrafficRequest: 'prefix' | 'depth' | 'windowSeconds';
   SpaceRequest: 'prefix' | 'depth' | 'fresh';
   AccessRequest: 'statusOnly';
+  RaiseRevisionRequest: 'revision';
 
   ReplicaStateRequest: 'serializable' | 'unsureLeases';
   ReplayRequest: 'sourceId' | 'steps';

@@ -34,6 +34,7 @@ import type { MaintenanceService } from '../service/maintenance.ts';
 import { lock, unlock } from '../service/mutex.ts';
 import type { OutageDrain } from '../service/outage-drain.ts';
 import type { PrefixQuotas } from '../service/prefix-quotas.ts';
+import { raiseRevision } from '../service/raise-revision.ts';
 import type { ReplicaService } from '../service/replica.ts';
 import type { ServingStatus } from '../service/serving-status.ts';
 import type { WatchService } from '../service/watch.ts';
@@ -346,7 +347,7 @@ function healthRows({ serving }: RpcServices): Rows['Health'] {
   };
 }
 
-function dataRows({ origin, auth }: RpcServices): Rows['Data'] {
+function dataRows({ origin, auth, access }: RpcServices): Rows['Data'] {
   return {
     Origin: { rights: 'root', onLearner: () => true, serve: origin },
     Access: {
@@ -354,6 +355,10 @@ function dataRows({ origin, auth }: RpcServices): Rows['Data'] {
       before: (_, call) => auth.beforeAccess(call),
       rights: 'root',
       serve: (request) => auth.access(request),
+    },
+    RaiseRevision: {
+      rights: 'root',
+      serve: (request, call) => raiseRevision(request, call, access),
     },
   };
 }

@@ -14,7 +14,7 @@ import {
   ForgetLeaderResponse_Outcome as Outcome,
   type ReportServingRequest,
 } from '../../../proto/generated/etcdtspb.ts';
-import { dataFormat } from '../../../version.ts';
+import { dataFormat, etcdTsVersion } from '../../../version.ts';
 import type { Answer, Consensus, ForgetLeaderOutcome } from '../../consensus/consensus.ts';
 import type { StoreDamage } from '../../state/store-damage.ts';
 import type { Drain } from './drain.ts';
@@ -168,6 +168,7 @@ export class FailoverService {
       storageWarnings: this.#options.storageWarnings(),
       fullVolumeBytes: this.#options.volume?.fullVolumeBytes,
       dataFormat,
+      release: etcdTsVersion,
       isReplica: this.#options.isReplica?.(),
       outage: this.#outage(),
       damage: this.#options.damage.finding,

@@ -28,6 +28,7 @@ import type { ReadSteps } from '../mvcc/sliced-read.ts';
 import type { Change } from '../mvcc/store.ts';
 import { type Applied, readApplied, writeApplied } from './applied-index.ts';
 import { checkProposer } from './auth.ts';
+import type { Bump } from './bump.ts';
 import { ApplyContext } from './context.ts';
 import {
   confChangeIn,
@@ -82,8 +83,8 @@ export class AppliedEntry {
   compaction: AppliedCompaction | undefined = undefined;
   /** The alarm to propose when this entry exceeded the quota and NOSPACE is not yet active. */
   alarmToRaise: AlarmRequest | undefined = undefined;
-  /** A forced promotion has bumped the revision, so every watcher's position is compacted. */
-  hasBumped = false;
+  /** Set if the entry has bumped the revision, so that every watcher's position is compacted. */
+  bump: Bump | undefined = undefined;
   alarmsChanged = false;
   membersChanged = false;
   clusterVersionChanged = false;
@@ -474,7 +475,8 @@ function rejection({ write, index }: ApplyContext, error: unknown): Outcome {
 }
 
 function noteEffects({ scheduled }: Batch, effect: RequestEffect, applied: AppliedEntry): void {
-  applied.hasBumped = effect.compaction?.followsBump === true;
+  const { bumpedFrom: revision, to: bumpedRevision = 0 } = effect.compaction ?? {};
+  if (revision !== undefined) applied.bump = { revision, bumpedRevision };
   applied.alarmsChanged = effect.alarmsChanged === true;
   applied.membersChanged = effect.membersChanged === true;
   applied.clusterVersionChanged = effect.clusterVersionChanged === true;

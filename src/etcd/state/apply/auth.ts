@@ -74,7 +74,8 @@ function needsRoot(request: InternalRaftRequest): boolean {
     request.authRoleRevokePermission !== undefined ||
     request.authRoleList !== undefined ||
     request.replay !== undefined ||
-    request.promotion !== undefined
+    request.promotion !== undefined ||
+    request.revisionRaise !== undefined
   );
 }
 

@@ -224,12 +224,15 @@ test("a forced promotion passes the source's last known revision, for good", asy
   replica.apply(replay(2, put('a', 2)));
   replica.apply({ replay: { report: { sourceRevision: 50 } } });
   replica.apply({ replay: { stop: { reason: 'Gap' } } });
-  const { hasBumped, compaction } = replica.apply({ promotion: { isForced: true } });
+  const { bump, compaction } = replica.apply({ promotion: { isForced: true } });
   replica.apply({ put: { key: b('b') } });
   await compaction?.done;
   const hash = await replica.state.store.hashKv(0);
   const bumped = 50 + revisionBump;
-  assert.deepEqual([hasBumped, hash.compactRevision, hash.revision], [true, bumped, bumped + 1]);
+  assert.deepEqual(
+    [bump?.bumpedRevision, hash.compactRevision, hash.revision],
+    [bumped, bumped, bumped + 1],
+  );
   assert.throws(() => replica.state.store.changes(3, 9), { name: 'Compacted' });
   assert.equal(replica.state.replica.record?.promotion?.revision, 2);
   await replica.restart();

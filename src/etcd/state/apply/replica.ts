@@ -20,6 +20,7 @@ import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { attachedKeys } from '../../storage/backend/lease-keys.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
 import type { Write } from '../mvcc/key-visit-estimator.ts';
+import { bumpTo } from './bump.ts';
 import type { ApplyContext } from './context.ts';
 import { applyDeleteRange } from './kv.ts';
 import { applyLeaseRevoke } from './lease.ts';
@@ -150,13 +151,10 @@ function merged({ report: last, seededMs }: ReplicaRecord, report: Report): Repo
   };
 }
 
-/**
- * Ends the role. A forced promotion also bumps the revision and compacts the earlier ones: clients
- * may have seen later revisions at the source, and their watches must not skip the new writes.
- */
+/** Ends the role. A forced promotion bumps the revision past those that the source may have. */
 export function applyPromotion(context: ApplyContext, asked: Promotion): CompactionJob | undefined {
   const { state, write, index, nowMs } = context;
-  const { replica, lessor, store } = state;
+  const { replica, lessor } = state;
   const { record } = replica;
   if (record === undefined || !replica.isActive) return undefined;
   const { revision } = write;
@@ -174,10 +172,7 @@ export function applyPromotion(context: ApplyContext, asked: Promotion): Compact
   const promotion = { ...asked, revision, bumpedRevision };
   replica.store(write.txn, { ...record, promotion, promotedIndex: index });
   lessor.release(write.txn, nowMs);
-  if (!asked.isForced) return undefined;
-  const compaction = store.bump(write.txn, bumpedRevision);
-  write.next();
-  return compaction;
+  return asked.isForced ? bumpTo(context, bumpedRevision) : undefined;
 }
 
 /** The record, while the cluster is a replica that has not stopped. */

@@ -14,6 +14,7 @@ import { bytesOf } from '../../../proto/kv-response.ts';
 import { updateStorageVersion } from '../membership/storage-version.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
 import { applyAuthRequest } from './auth.ts';
+import { applyRaise } from './bump.ts';
 import type { ApplyContext, ResponseBody } from './context.ts';
 import { applyDeleteRange, applyPut, applyRange, checkPut } from './kv.ts';
 import { applyLeaseCheckpoint, applyLeaseGrant, applyLeaseRevoke } from './lease.ts';
@@ -72,6 +73,9 @@ export function applyRequest(context: ApplyContext, request: InternalRaftRequest
   }
   if (request.promotion !== undefined) {
     return { body: emptyBytes, compaction: applyPromotion(context, request.promotion) };
+  }
+  if (request.revisionRaise !== undefined) {
+    return { body: emptyBytes, compaction: applyRaise(context, request.revisionRaise) };
   }
   return applyClusterRequest(context, request);
 }

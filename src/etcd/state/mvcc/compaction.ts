@@ -51,8 +51,8 @@ export type CompactionJob = {
   readonly to: number;
   /** Whether etcd would remember the hash of this compaction. */
   readonly wantsHash: boolean;
-  /** A bump has removed old records, so earlier hashes no longer hold. */
-  readonly followsBump?: true;
+  /** The revision before a bump. That has removed old records, so earlier hashes no longer hold. */
+  readonly bumpedFrom?: number;
 };
 
 /** The batch size and sleep of etcd's flags. */

@@ -483,7 +483,7 @@ export class MvccStore {
     this.#keptRevision = revision;
     this.#lists.changedAnywhere();
     this.#lists.compacted(revision);
-    return { to: revision, wantsHash: false, followsBump: true };
+    return { to: revision, wantsHash: false };
   }
 
   /** Call it after the transaction of `scheduleCompaction` is committed. One job runs at a time. */
@@ -493,7 +493,7 @@ export class MvccStore {
       this.#keptRevision = Math.max(this.#keptRevision, job.to);
     });
     return this.#queue(async () => {
-      if (job.followsBump) {
+      if (job.bumpedFrom !== undefined) {
         this.#spans = [];
         this.#compactionHashes.length = 0;
       }

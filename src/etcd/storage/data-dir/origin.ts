@@ -70,13 +70,13 @@ function drawId(random: Random): string {
   return word() + word();
 }
 
-/** After a forced promotion, backups must see what they see after a recovery. */
+/** After a forced promotion or a raised revision, backups must see what they see after a recovery. */
 export function bumpedOrigin(
   before: Origin,
   { revision, bumpedRevision }: Pick<Origin, 'revision' | 'bumpedRevision'>,
   random: Random,
 ): Origin {
-  // A start may apply the promotion again.
+  // A start may apply the entry again.
   if (before.bumpedRevision >= bumpedRevision) return before;
   return { id: drawId(random), kind: 'forced', source: before.id, revision, bumpedRevision };
 }

@@ -20,7 +20,7 @@ type Audited = Methods['Auth'] &
   Methods['Maintenance'] &
   Methods['Failover'] &
   Methods['Replica'] &
-  Pick<Methods['Data'], 'Access'> &
+  Pick<Methods['Data'], 'Access' | 'RaiseRevision'> &
   Pick<Methods['KV'], 'Compact'>;
 type Describe<Request> = (request: Request, response: Uint8Array) => object;
 
@@ -105,6 +105,7 @@ const targets: {
   Snapshot: nothing,
   // It takes away the password hashes.
   Access: nothing,
+  RaiseRevision: ({ revision }) => ({ revision }),
   Hash: 'read',
   HashKV: 'read',
   Status: 'read',

@@ -302,6 +302,9 @@ const restoring = reported('Present during an in-place restore, once its trial h
   ).exactOptional(),
 });
 
+/** Set to `status.revisionDroppedFrom`, it acknowledges that the revision went back. */
+export const acceptRevisionDropAnnotation = 'etcd-ts.dev/accept-revision-drop';
+
 export const restoreFields = {
   spec: {
     bootstrap: bootstrap.optional(),
@@ -313,6 +316,7 @@ export const restoreFields = {
     highestRevision: integer(
       'The highest revision that was seen of this cluster ID. A lower one means lost writes.',
     ).exactOptional(),
+    revisionDroppedFrom: integer('Its value at a drop that is not acknowledged.').exactOptional(),
     restoring: restoring.optional(),
     restored: reported('The backup that the cluster was restored from.', {
       backup: text('Its location; absent if it was not observed.').exactOptional(),

@@ -250,6 +250,7 @@ export const rolloutFields = {
       image: text('Its image.'),
       template: text('Its image, options, pod template and TLS stage, as JSON.'),
       dataFormat: integer('The newest data format that its image opens, if it says so.').optional(),
+      release: text('The release that its members report.').optional(),
     }).optional(),
     assignedUserIds: flag('True if the pods leave their user IDs to the platform.').optional(),
     defaultRequests: textMap(

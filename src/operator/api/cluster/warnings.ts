@@ -15,7 +15,7 @@ export const warningSections = {
   'Members and nodes': {
     ForeignMember: 'The member list has a member that the operator did not add.',
     UnsupportedMembers:
-      'Members run a release [before 0.8](versions.md#members-before-08), and need an upgrade.',
+      'Members run a release [before 0.9](versions.md#members-before-09), and need an upgrade.',
     MemberStranded: "A member's node has failed. The message says what becomes of the member.",
     NodeCordoned: "A member's volume cannot leave a cordoned node, so a drain would strand it.",
     CannotLeaveCordonedNodes: '`placement.moveOffCordonedNodes` has no effect on this cluster.',
@@ -76,7 +76,8 @@ export const warningSections = {
     RestoreSkipped: '`spec.bootstrap.restore` was skipped, because earlier volumes were adopted.',
     RestoreNotStarted: '`spec.restore` has stopped no member, because its trial has not passed.',
     RestoreForOtherCluster: '`spec.restore.replaces` names another cluster, so nothing happens.',
-    RevisionWentBack: 'The revision is below one that the cluster had reached: writes are lost.',
+    RevisionWentBack:
+      'The revision [went back](../guides/restore.md#a-revision-that-went-back), so writes are lost. The warning stays until you acknowledge it.',
   },
   Replicas: {
     FlagsUnlikeSource:

@@ -31,6 +31,8 @@ export type FailoverReport = {
   readonly storageWarnings: readonly StorageWarning[];
   /** The newest data format that the member opens. */
   readonly dataFormat: number;
+  /** Its version from 0.10 on, such as `0.10.0`. Before that, `0.9` or `earlier`. */
+  readonly release: string;
   readonly clients?: ClientSummary;
   /** The size of the member's file system, if it is nearly full. */
   readonly fullVolumeBytes?: number;

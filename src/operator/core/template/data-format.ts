@@ -6,6 +6,7 @@ import { cannotPullImage, isOnTerminatingClaim } from '../pod-state.ts';
 import { isInMemory, type MemberState } from '../state.ts';
 import type { PlanInput } from '../step.ts';
 import { splitReference } from './image.ts';
+import { release } from './release.ts';
 import { hasTemplate, templateHash } from './template.ts';
 
 /**
@@ -24,10 +25,6 @@ function opens(reader: number | undefined, writer: number | undefined): boolean 
 }
 
 const firstOfFormat3 = release(0, 3);
-
-function release(major: number, minor: number): number {
-  return major * 1_000 + minor;
-}
 
 function releaseOf({ settings }: PlanInput, image: string): number | undefined {
   const version = /^v?(\d+)\.(\d+)\.\d+/;

@@ -3,7 +3,7 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 
 /**
  * Chooses the members' image. An unsupported release stays where it runs, and a failed upgrade
- * returns to it. It replaces no other image, and a replica never gets it.
+ * returns to it. It replaces no other image. A replica never gets one that would ignore its role.
  */
 export function memberImage(
   cluster: EtcdCluster,
@@ -12,22 +12,30 @@ export function memberImage(
 ): string {
   const asked = askedImage(cluster, defaultImage, present);
   if (!hasUnsupportedTag(asked, defaultImage)) return asked;
-  // Until a member has told the role, this counts as a replica unless an older image is running.
-  const isUnknown = cluster.spec.replica !== undefined && replicaStatusOf(cluster) === undefined;
-  const mayKnowRole =
-    present === undefined
-      ? Boolean(cluster.status?.clusterID)
-      : !hasUnsupportedTag(present, defaultImage);
   // No member runs during a new seed, and a refused image is no reason for an update.
   const good = cluster.status?.lastGoodTemplate?.image;
   const kept = present ?? good;
-  if (!isReplica(cluster) && !(isUnknown && mayKnowRole))
-    return asked === good ? asked : (kept ?? asked);
-  return kept === undefined || hasUnsupportedTag(kept, defaultImage) ? defaultImage : kept;
+  const chosen = asked === good ? asked : (kept ?? asked);
+  if (!mayBeReplica(cluster, defaultImage, present)) return chosen;
+  const fitting = [chosen, kept].find((one) => one && !predatesReplicas(one, defaultImage));
+  return fitting ?? defaultImage;
 }
 
-/** Whether the tag shows a release before 0.8. */
+/** Until a member has told the role, this counts as a replica unless an older image is running. */
+function mayBeReplica(cluster: EtcdCluster, defaultImage: string, present: string | undefined) {
+  if (isReplica(cluster)) return true;
+  if (cluster.spec.replica === undefined || replicaStatusOf(cluster) !== undefined) return false;
+  if (present === undefined) return Boolean(cluster.status?.clusterID);
+  return !predatesReplicas(present, defaultImage);
+}
+
+/** Whether the tag shows a release before 0.9. */
 export function hasUnsupportedTag(image: string, defaultImage: string): boolean {
+  return image !== defaultImage && /^v?0\.[0-8]\.\d/.test(splitReference(image)[1]);
+}
+
+/** Whether the tag shows a release before 0.8, which cannot open a replica's data. */
+export function predatesReplicas(image: string, defaultImage: string): boolean {
   return image !== defaultImage && /^v?0\.[0-7]\.\d/.test(splitReference(image)[1]);
 }
 

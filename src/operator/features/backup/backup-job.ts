@@ -167,8 +167,6 @@ function writerPod(
   const { recipients = [], secret: secretKeyRef } = encryption ?? {};
   // The pod gets only this key of the Secret. Without it kubelet starts nothing, and says why.
   const fromSecret = secretKeyRef ? [{ name: 'AGE_RECIPIENTS', valueFrom: { secretKeyRef } }] : [];
-  // Recipients always go into a flag. An image from before encryption refuses that, whereas it
-  // would ignore a variable and save unencrypted.
   const keys = [...recipients.map(literal), ...fromSecret.map(({ name }) => `$(${name})`)];
   const encrypting = keys.map((key) => `--encrypt-to=${key}`);
   // A schedule must go on saving after its encryption is removed.

@@ -8,7 +8,7 @@ export type WriterRun = BackupRun & { readonly mayLackKey?: boolean };
 
 /**
  * A manual backup without `encryption` follows its cluster's schedule for the same destination.
- * The operator decides this, because an image up to 0.8 would save unencrypted.
+ * The operator decides this, because only the schedule names the keys.
  */
 export function withImpliedEncryption(
   { run, schedule, metadata }: EtcdBackup,

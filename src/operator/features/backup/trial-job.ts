@@ -58,7 +58,6 @@ export function trialJob(
     image,
     command: fetch.command,
     args: [...fetch.args, `--data-dir=${scratchPath}/trial`].map(literal),
-    // A variable, because an older image would refuse a flag.
     env: [...restoreEnvironment(cluster, source), { name: 'ETCD_TS_RESTORE_TRIAL', value: 'true' }],
   };
   const template = sourcePod(cluster, source, fetch.place, work, options);

@@ -29,7 +29,6 @@ export function planForced(input: PlanInput, asked: Promote, record: ReplicaReco
   const runs = followerRuns(input, record);
   if (stored === undefined || ageMs > questionMsMax) {
     if (!runs) return promote('no follower runs that could look at the source');
-    // A follower of 0.8.0 takes it for a planned promotion, which this time limit makes impossible.
     const open = { untilMs: 0, isForced: true, acknowledgedUsers: '', reason: '', message: '' };
     const request = { id: forcedId(record, value, nowMs), ...open };
     return writeRequest(input, record, 'request-promotion', request);

@@ -53,7 +53,7 @@ export type ReplicaRecord = {
   readonly problemReason?: string;
   /** The fingerprint of the users' differences: '' without any, undefined while unknown. */
   readonly changedUsers: string | undefined;
-  /** Those differences in words; a follower of 0.8 has none. */
+  /** Those differences in words. */
   readonly usersLeft?: string;
   readonly verified?: { readonly revision: number; readonly atMs: number } | undefined;
   readonly unverified: string;

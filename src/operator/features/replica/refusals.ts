@@ -8,7 +8,7 @@ import { requester } from '../../core/operations/request.ts';
 import { lastExitReason } from '../../core/pod-state.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { PlanInput } from '../../core/step.ts';
-import { askedImage, hasUnsupportedTag } from '../../core/template/image.ts';
+import { askedImage, predatesReplicas } from '../../core/template/image.ts';
 import { roleOf } from './role.ts';
 
 /** These only tell a person what to do, and hold no other work up. */
@@ -56,7 +56,7 @@ function oldImage(input: PlanInput): Cause | undefined {
 }
 
 function imageRefusal({ cluster, settings }: PlanInput, image: string): Cause | undefined {
-  if (settings.ignoresImages || !hasUnsupportedTag(image, settings.defaultImage)) return undefined;
+  if (settings.ignoresImages || !predatesReplicas(image, settings.defaultImage)) return undefined;
   const command = settings.advice.patch(cluster, {
     ...otherImagePatch,
     image: settings.defaultImage,

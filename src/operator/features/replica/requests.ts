@@ -10,7 +10,7 @@ export type Promote = NonNullable<ReplicaSpec['promote']>;
 
 /** How many values the record remembers. A rollback in Git brings one of the last few back. */
 const valuesMax = 16;
-/** Members of 0.8.0 drop `isForced`, so the ID tells such a request too. */
+/** Begins the part of an ID that has the value and the time of a forced request. */
 const forcedPrefix = 'force:';
 
 /** The follower's only answer that refuses a forced promotion. */

@@ -1,3 +1,4 @@
+import { methods } from '../../../proto/generated/descriptors.ts';
 import { primarySuffix } from '../../api/cluster/replica.ts';
 import { type Warning, warn } from '../../api/cluster/warnings.ts';
 import {
@@ -8,12 +9,13 @@ import {
 import { type Action, event } from '../../core/action.ts';
 import type { PlanInput, Reporter, StepInput, StepOutcome } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
+import { callMembers } from '../../member-client/member-actions.ts';
 import { laterHistory } from './later-history.ts';
 import { withNamedBackups } from './named-backups.ts';
 import { refusedRestore } from './refused-restore.ts';
 import { restoreInPlace } from './restore-in-place.ts';
 import { restoreBlocker, restoringOf, trialOf } from './restore-trial.ts';
-import { keepExpiringVolumes, revisionDrop } from './revision-drop.ts';
+import { keepExpiringVolumes, raiseRevision, revisionDrop } from './revision-drop.ts';
 import { skippedRestore } from './skipped-restore.ts';
 import { awaitTrial, tryRestore } from './try-restore.ts';
 
@@ -100,8 +102,16 @@ function restoreNotices(plan: PlanInput, outcome: StepOutcome): readonly Action[
 
 export const restore: Feature = {
   prepare: (input) => withNamedBackups(withReplacedId(input)),
-  subReconcilers: [keepExpiringVolumes, tryRestore],
+  subReconcilers: [keepExpiringVolumes, raiseRevision, tryRestore],
   requests: [restoreInPlace, awaitTrial],
   blocker: { plan: refusedRestore },
   reports: [report, revisionDrop, skippedRestore, laterHistory],
+  io: ({ members }) => ({
+    execute: {
+      'raise-revision': ({ revision, ...call }) =>
+        callMembers(call, members.clientOf, (member) =>
+          member.change(methods.Data.RaiseRevision, { revision }),
+        ),
+    },
+  }),
 };

@@ -1,29 +1,83 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf, startMs } from '../../../../test/support/operator/operator-fixtures.ts';
-import { Passes, run } from '../../../../test/support/operator/reconcile-rows.ts';
+import {
+  clusterOf,
+  startMs,
+  streamOf,
+} from '../../../../test/support/operator/operator-fixtures.ts';
+import { doing, Passes, run } from '../../../../test/support/operator/reconcile-rows.ts';
 import { historyOf, scheduleWith } from '../../../../test/support/operator/stored-backups.ts';
 import { readEtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
+import { acceptRevisionDropAnnotation } from '../../api/cluster/restore.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
 import { restoreHash } from '../../resources/founder-restore.ts';
 
 const at = (revision: number, term: number) => ({ 'main-0': { report: { revision, term } } });
-const warns = ({ status }: ReconcileResult) => /revision is below 90,/.test(status.warnings.join());
+const warns = ({ status }: ReconcileResult) => /went back from 90,/.test(status.warnings.join());
 
-function atRevision90(): Passes {
+function atRevision90(release = '0.10.0'): Passes {
   const passes = new Passes({ size: 1 }, at(90, 2));
+  passes.more = { streams: [streamOf('main-0', 1n, 1n, { release })] };
   passes.after(1);
   assert.equal(passes.after(1).status.highestRevision, 90);
   return passes;
 }
 
-test('a revision that went back is a warning until the cluster has passed it', () => {
+/** What each pass does, with `!` while it warns. */
+function story(passes: Passes, ...revisions: readonly number[]): string[] {
+  return revisions.map((revision) => {
+    const result = passes.after(1, at(revision, 3));
+    return doing(result) + (/went back/.test(result.status.warnings.join()) ? '!' : '');
+  });
+}
+
+const raised = 1_000_000_090;
+
+test('a revision that went back is recorded, then raised, and warned of until acknowledged', () => {
   const passes = atRevision90();
-  const later = [at(40, 3), at(40, 3), at(50, 4), at(89, 4), at(90, 4)];
-  assert.deepEqual(
-    later.map((members) => warns(passes.after(1, members))),
-    [false, true, true, true, false],
-  );
+  const raising = `raise-revision ${raised}!`;
+  // The first call fails, and meanwhile writes pass the old revision.
+  const expected = ['nothing', 'nothing!', raising, raising, 'nothing!', 'nothing!'];
+  assert.deepEqual(story(passes, 40, 40, 40, 95, raised, raised + 5), expected);
+  assert.match(passes.cluster.status?.warnings.join() ?? '', /has raised it.*revision-drop=90/);
+  passes.annotations = { [acceptRevisionDropAnnotation]: '89' };
+  assert.deepEqual(story(passes, raised + 5), ['nothing!']);
+  passes.annotations = { [acceptRevisionDropAnnotation]: '90' };
+  assert.deepEqual(story(passes, raised + 5, raised + 5), ['nothing', 'nothing']);
+  const again = ['nothing!', `raise-revision ${raised + 1_000_000_005}!`];
+  assert.deepEqual(story(passes, 40, 40), again, 'a second drop goes past the first raise');
+});
+
+test('an acknowledgement before the raise does not prevent it', () => {
+  const passes = atRevision90();
+  passes.annotations = { [acceptRevisionDropAnnotation]: '90' };
+  assert.equal(story(passes, 40, 40, 40).at(-1), `raise-revision ${raised}!`);
+});
+
+test('members of 0.9 get no entry that would stop them, and the raise follows their upgrade', () => {
+  const passes = atRevision90('0.9');
+  assert.deepEqual(story(passes, 40, 40, 40, 95), ['nothing', 'nothing!', 'nothing!', 'nothing!']);
+  assert.match(passes.cluster.status?.warnings.join() ?? '', /needs members of 0\.10/);
+  passes.more = { streams: [streamOf('main-0', 1n, 1n)] };
+  assert.deepEqual(story(passes, 95), [`raise-revision ${raised}!`]);
+});
+
+test('a backup that is ahead of the last report causes no warning', () => {
+  const passes = atRevision90();
+  const backups = (revision: number) => {
+    const schedules = [readEtcdBackupSchedule(scheduleWith([historyOf(1, 'c1', revision)]))];
+    return { backups: { backups: [], schedules } };
+  };
+  for (const revision of [92, 94, 96]) {
+    passes.more = backups(revision + 1);
+    assert.equal(passes.after(1, at(revision, 2)).status.revisionDroppedFrom, undefined);
+  }
+});
+
+test('a leader that is cut off, and so is behind, causes no warning', () => {
+  const passes = atRevision90();
+  const cutOff = { 'main-0': { report: { revision: 80, term: 2, memberList: undefined } } };
+  assert.ok(![1, 2].some(() => warns(passes.after(1, cutOff))));
 });
 
 test('a new leader that is still applying entries causes no warning', () => {

@@ -1,14 +1,25 @@
 /**
  * Notices a cluster whose revision has gone back, as when its volumes were reverted to snapshots.
- * It has lost writes, and its clients' caches may hold revisions that will be used again.
+ * It has lost writes, and its clients may hold revisions that it would use again. The status
+ * records the drop first, and a later pass raises the revision, so no crash loses the warning.
  */
 
 import { revisionBump } from '../../../base/revision-bump.ts';
 import { isReplica } from '../../api/cluster/replica.ts';
+import { acceptRevisionDropAnnotation } from '../../api/cluster/restore.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
+import { membersToCall } from '../../core/state.ts';
 import { act, type PlanInput, proceed, type Reporter, subReconciler } from '../../core/step.ts';
+import { release, releaseIn, reportedRelease } from '../../core/template/release.ts';
 import { persistentWarning } from '../../core/warnings.ts';
+
+declare module '../../core/action.ts' {
+  interface FeatureActions {
+    /** Calls Data.RaiseRevision. */
+    'raise-revision': Call & { readonly revision: number };
+  }
+}
 
 export const revisionDrop: Reporter = (input, _, soFar) => {
   const { cluster, state } = input;
@@ -20,15 +31,43 @@ export const revisionDrop: Reporter = (input, _, soFar) => {
   const start = restore?.bumpFrom === undefined ? 0 : restore.bumpFrom + revisionBump;
   const known = isSameCluster ? highestOf(input) : start;
   const highestRevision = Math.max(known, leader?.report?.revision ?? 0);
+  const droppedFrom = isSameCluster ? droppedFromOf(input) : undefined;
   return {
-    status: highestRevision > 0 ? { highestRevision } : {},
+    status: {
+      ...(highestRevision > 0 && { highestRevision }),
+      ...(droppedFrom !== undefined && { revisionDroppedFrom: droppedFrom }),
+    },
     ...persistentWarning(
       input,
       'RevisionWentBack',
-      hasDropped(input) ? warningOf(input) : undefined,
+      droppedFrom === undefined ? undefined : warningOf(input, droppedFrom),
     ),
+    isUrgent: droppedFrom !== cluster.status?.revisionDroppedFrom,
   };
 };
+
+/** Raises the revision also if writes have passed the old one meanwhile, because they reuse it. */
+export const raiseRevision = subReconciler({ needs: ['quorum'], goesFirst: true }, (input) => {
+  const { cluster, state } = input;
+  const from = cluster.status?.revisionDroppedFrom;
+  if (from === undefined || from !== droppedFromOf(input) || activeRestore(cluster)) return proceed;
+  const revision = from + revisionBump;
+  const now = state.leader?.report?.revision;
+  if (now === undefined || now >= revision || !canRaise(input)) return proceed;
+  const message = `raised the revision from ${now} to ${revision} and compacted there, so that clients list again`;
+  return act('Restoring', [
+    { kind: 'raise-revision', what: 'raising the revision', revision, via: membersToCall(state) },
+    event('Normal', 'RevisionRaised', message),
+  ]);
+});
+
+/** A member of Go etcd or of an earlier release would stop at the log entry. */
+function canRaise(input: PlanInput): boolean {
+  return input.state.members.every(({ listed, workload }) => {
+    const reported = workload && reportedRelease(input, workload.image);
+    return listed === undefined || releaseIn(reported ?? '') >= release(0, 10);
+  });
+}
 
 /**
  * After the revision has dropped, a replaced member's claim may be the last copy of lost writes.
@@ -40,8 +79,8 @@ export const keepExpiringVolumes = subReconciler(
       ({ isRetained, keptUntilMs, state }) =>
         isRetained && keptUntilMs !== undefined && state !== 'deleting',
     );
-    if (expiring.length === 0 || !(activeRestore(input.cluster) || hasDropped(input)))
-      return proceed;
+    const mayBeLast = activeRestore(input.cluster) ?? droppedFromOf(input);
+    if (expiring.length === 0 || mayBeLast === undefined) return proceed;
     const actions = expiring.flatMap((volume): Action[] => {
       const message = `${volume.name} may hold newer data than the cluster, so it is kept until you delete it`;
       return [
@@ -61,26 +100,42 @@ function highestOf({ cluster, observed }: PlanInput): number {
   return Math.max(cluster.status?.highestRevision ?? 0, ...stored.map((one) => one.toRevision));
 }
 
-/** A new leader may not have applied all that was committed, so it counts from its second pass. */
+/**
+ * A new leader may not have applied all that was committed, so it counts from its second pass. An
+ * old one that is cut off is behind too, so the leader must have just confirmed its member list.
+ */
 function settledRevision({ cluster, state: { leader } }: PlanInput): number | undefined {
   const before = cluster.status?.members.find(({ name }) => name === leader?.name);
   const isSettled =
     before?.isLeader && before.isHealthy && before.raftTerm === leader?.report?.term;
-  return isSettled ? leader.report?.revision : undefined;
+  return isSettled && leader.report?.memberList?.isConfirmed ? leader.report.revision : undefined;
 }
 
-function hasDropped(input: PlanInput): boolean {
+/**
+ * The revision that the cluster had reached before a drop that nobody has acknowledged. Only an
+ * earlier pass's `highestRevision` counts, because a backup may be ahead of this pass's report.
+ */
+function droppedFromOf(input: PlanInput): number | undefined {
+  const { cluster } = input;
   // A replica gets the same revisions from its source again.
-  if (formedClusterId(input.cluster) === '' || isReplica(input.cluster)) return false;
+  if (formedClusterId(cluster) === '' || isReplica(cluster)) return undefined;
+  const { highestRevision = 0, revisionDroppedFrom: recorded } = cluster.status ?? {};
   const revision = settledRevision(input);
-  if (revision === undefined)
-    return input.cluster.status?.warnings.includes(warningOf(input)) === true;
-  return revision < highestOf(input);
+  if (revision === undefined) return recorded;
+  if (revision < highestRevision) return highestRevision;
+  const accepted = cluster.metadata.annotations[acceptRevisionDropAnnotation];
+  return accepted === `${recorded}` ? undefined : recorded;
 }
 
-function warningOf(input: PlanInput): string {
-  return (
-    `the revision is below ${highestOf(input)}, which this cluster had reached: writes are lost, and ` +
-    'clients may keep stale caches. To raise it, see docs/guides/restore.md#a-revision-that-went-back'
-  );
+function warningOf(input: PlanInput, from: number) {
+  const { cluster, settings } = input;
+  const isRaised = highestOf(input) >= from + revisionBump;
+  const clients = isRaised
+    ? 'The operator has raised it, so clients list again'
+    : 'Clients may keep stale caches until the operator has raised it, which needs members of 0.10';
+  const message =
+    `the revision went back from ${from}, so writes are lost. ${clients}. ` +
+    'To get the writes back, see docs/guides/restore.md#a-revision-that-went-back';
+  const command = settings.advice.annotate(cluster, acceptRevisionDropAnnotation, `${from}`);
+  return { message, remedies: [{ action: 'To acknowledge this', command }] };
 }

@@ -7,6 +7,7 @@ import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { requested, requester } from '../../core/operations/request.ts';
 import type { ClusterState } from '../../core/state.ts';
 import { act, blockedBy, fail, proceed, subReconciler } from '../../core/step.ts';
+import { backupImage } from '../../core/template/release.ts';
 import { isReseedRefused } from '../replica/refusals.ts';
 import { missingBackup } from './named-backups.ts';
 import { restoreBlocker, trialOf } from './restore-trial.ts';
@@ -27,7 +28,8 @@ export const tryRestore = subReconciler({ order: 'Objects', goesFirst: true }, (
     if (source === undefined || isOpen || missingBackup(source) !== undefined) return [];
     const { replaces: _, ...backup } = source;
     const size = isFullSize && { isFullSize };
-    const { image, podTemplate } = state.template;
+    const { podTemplate } = state.template;
+    const image = backupImage(cluster, state.template.image, input.settings.defaultImage);
     return [
       { kind: 'try-restore', source: backup, image, podTemplate, nodeName: nodes[0], ...size },
     ];

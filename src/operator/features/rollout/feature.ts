@@ -2,6 +2,7 @@ import { lastReportOf } from '../../core/observed.ts';
 import { type ClusterState, isHealthy, ownMembers } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import { requestsForStatus } from '../../core/template/default-requests.ts';
+import { reportedRelease } from '../../core/template/release.ts';
 import type { Feature } from '../../feature.ts';
 import { numerically } from '../../resources/names.ts';
 import { outdatedPodsIo } from './io/outdated-pods.ts';
@@ -16,7 +17,7 @@ const report: Reporter = (input) => {
   const { template, templateHash: hash } = state;
   const isRolledOut = good.length === ownMembers(state).length && good.length >= spec.size;
   const lastGoodTemplate = isRolledOut
-    ? { hash, image: template.image, template: JSON.stringify(template), ...formatOf(input) }
+    ? { hash, image: template.image, template: JSON.stringify(template), ...reportedOf(input) }
     : status?.lastGoodTemplate;
   const currentVersion = lowestVersion(state) ?? status?.currentVersion ?? '';
   const { assignedUserIds } = template;
@@ -27,14 +28,16 @@ const report: Reporter = (input) => {
 };
 
 /** What the members say of their image, once all run it. A stream may be closed for a while. */
-function formatOf({ cluster, observed, state }: PlanInput) {
+function reportedOf(input: PlanInput) {
+  const { cluster, observed, state } = input;
   const before = cluster.status?.lastGoodTemplate;
   const said = ownMembers(state).flatMap(
     ({ pod }) => lastReportOf(observed, pod)?.dataFormat ?? [],
   );
   const kept = before?.image === state.template.image ? before.dataFormat : undefined;
   const dataFormat = said.length > 0 ? Math.min(...said) : kept;
-  return dataFormat ? { dataFormat } : {};
+  const release = reportedRelease(input, state.template.image);
+  return { ...(dataFormat && { dataFormat }), ...(release && { release }) };
 }
 
 function lowestVersion(state: ClusterState): string | undefined {

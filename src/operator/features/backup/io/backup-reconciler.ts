@@ -26,7 +26,7 @@ export type BackupDependencies = {
   readonly events: Pick<EventRecorder, 'record'>;
   /** Looks up the EtcdCluster `namespace/name`. */
   readonly clusterOf: (key: string) => EtcdCluster | undefined;
-  /** Returns the image that the cluster's members run. */
+  /** Returns the image for the cluster's backup pods. */
   readonly imageOf: (cluster: EtcdCluster) => string;
   /** Fetches the report of a stream's pod; by default over HTTP. */
   readonly readReport?: (address: string, port: number) => Promise<StreamReport>;
