@@ -1,4 +1,4 @@
-# A cluster for production: docs/guides/production.md. Fill in the destination, and create two Secrets:
+# A cluster for production: docs/guides/production.md. Fill in the bucket (twice), and create two Secrets:
 #   kubectl create secret generic backup-store --from-literal=AWS_ACCESS_KEY_ID=… --from-literal=AWS_SECRET_ACCESS_KEY=…
 #   age-keygen -o backup.key     # keep it outside Kubernetes: nothing can be restored without it
 #   kubectl create secret generic backup-recipients --from-literal=recipients="$(age-keygen -y backup.key)"
@@ -8,6 +8,18 @@ kind: EtcdCluster
 metadata: { name: main }
 spec:
   size: 3
+  version: v0.10.0
+  deletionProtection: true
+  bootstrap: # the same file rebuilds a lost site: docs/guides/lost-site.md
+    restore: # the very first start needs one command, which the status gives
+      destination:
+        s3: { bucket: fill-in, region: fill-in }
+        prefix: main
+        secretRef: { name: backup-store }
+      identitySecretRef: { name: backup-identity } # has backup.key; create it only for a restore
+      resources:
+        requests: { cpu: 50m, memory: 256Mi }
+        limits: { cpu: 1, memory: 1Gi }
   storageSpec:
     volumeSizeRequest: 8Gi # gives a quota of 3.6 GiB, so that the store fits twice
   podTemplate:

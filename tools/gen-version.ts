@@ -17,6 +17,7 @@ const copies: readonly (readonly [path: string, place: RegExp, value: string])[]
   [`${chart}/Chart.yaml`, /(?<=^version: |^appVersion: v).+/gm, version],
   [`${chart}/testdata/defaults.yaml`, rendered, version],
   [`${chart}/testdata/namespaced.yaml`, rendered, version],
+  ['examples/production.yaml', /(?<=^ {2}version: v).+/gm, version],
   ['Dockerfile', /(?<=library\/node:)[\d.]+/g, devDependencies.node],
 ];
 

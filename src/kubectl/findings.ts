@@ -6,11 +6,14 @@ import type { Phase } from '../operator/api/cluster/takeover.ts';
 import { conditionIn } from '../operator/api/conditions.ts';
 import { type Condition, reconcileAnnotation } from '../operator/api/etcd-cluster.ts';
 import { statusOfDeclared } from '../operator/api/users/declared-access.ts';
+import { nodeDeletionRemedy } from '../operator/core/node-problem.ts';
+import { releaseIn } from '../operator/core/template/release.ts';
 import { takeoverOf } from '../operator/features/takeover/inherited-spec.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
+import { etcdTsVersion } from '../version.ts';
 import { type Cluster, kubectlCommand, listForCluster } from './cluster.ts';
 import type { CommandContext } from './command.ts';
-import { type Finding, remedyFindings, warningFindings } from './remedies.ts';
+import { type Finding, remedyFindings, warningFindings, withConnection } from './remedies.ts';
 
 type Member = {
   readonly name: string;
@@ -72,6 +75,7 @@ export function findingsOf(
           ...members.flatMap((member) => memberFindings(call, cluster, member)),
           ...replicaDoubts(cluster),
           ...warningFindings(call, cluster),
+          ...releaseFindings(cluster),
           ...(lacksSchedule
             ? [{ what: 'no backups are scheduled: create an EtcdBackupSchedule' }]
             : []),
@@ -119,6 +123,14 @@ function conditionFindings(call: CommandContext, cluster: Cluster): readonly Fin
   });
 }
 
+/** An upgrade of the operator and of this plugin restarts no member, so one is easily forgotten. */
+function releaseFindings({ status }: Cluster): readonly Finding[] {
+  const release = status.lastGoodTemplate?.release;
+  if (release === undefined || releaseIn(release) >= releaseIn(etcdTsVersion)) return [];
+  const what = `the members run a release before ${etcdTsVersion}, and lack its features and fixes`;
+  return [{ what: `${what}: see docs/guides/upgrades.md` }];
+}
+
 /** A new replica has not been compared yet either, but has no cause to give for that. */
 function replicaDoubts({ status }: Cluster): readonly Finding[] {
   const [following, verified] = [conditionIn(status, 'Following'), conditionIn(status, 'Verified')];
@@ -137,7 +149,8 @@ function memberFindings(
 ): readonly Finding[] {
   const { status } = cluster;
   const { name, pod, dbSizeInUse = 0, quota } = member;
-  const { reason, state, cause } = status.members.find((recorded) => recorded.name === name) ?? {};
+  const recorded = status.members.find((one) => one.name === name);
+  const { reason, state, cause } = recorded ?? {};
   const findings: Finding[] = [];
   const hasRemedy = status.remedies?.some((remedy) => remedy.member === name);
   const isSurvivor = status.phase === 'QuorumLost' && state === 'Unready' && cause === undefined;
@@ -150,13 +163,13 @@ function memberFindings(
     const stranded = status.warningDetails?.find(
       (one) => one.reason === 'MemberStranded' && one.member === name,
     );
-    findings.push({
-      what: stranded?.message ?? `${name}: ${reason}`,
-      next:
-        status.fencedMembers?.includes(name) || !pod
-          ? undefined
-          : kubectlCommand(call, 'describe pod', pod),
-    });
+    const what = stranded?.message ?? `${name}: ${reason}`;
+    const hasPod = pod && !status.fencedMembers?.includes(name);
+    if (recorded?.strandedSince && recorded.node) {
+      const { action, command } = nodeDeletionRemedy({ name: recorded.node });
+      findings.push({ what, next: `${action}: ${withConnection(call, command)}` });
+    } else
+      findings.push({ what, next: hasPod ? kubectlCommand(call, 'describe pod', pod) : undefined });
   }
   const isFull = conditionIn(status, 'Available')?.reason === 'AlarmNoSpace';
   if (quota && dbSizeInUse > quota * nearlyFull && !isFull)

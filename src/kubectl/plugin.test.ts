@@ -672,6 +672,21 @@ test('status names only a pod that exists', async () => {
   assert.deepEqual((await plugin('status')).match(/describe pod \S+/g), ['describe pod main-1-0']);
 });
 
+test('status says to delete a dead node, and names members of an earlier release', async () => {
+  const dead = {
+    phase: 'Unhealthy',
+    reason: 'its node is silent',
+    node: 'b1',
+    strandedSince: new Date(0).toISOString(),
+  };
+  const members = healthy.members.map((one, at) => (at === 1 ? { ...one, ...dead } : one));
+  const withRelease = (release: string) => ({ ...healthy.lastGoodTemplate, release });
+  const said = await world({}, { members, lastGoodTemplate: withRelease('0.9') }).plugin('status');
+  assert.match(said, /permanently lost: kubectl delete node b1.*run a release before/s);
+  const current = await world({}, { lastGoodTemplate: withRelease('0.10.0') }).plugin('status');
+  assert.doesNotMatch(current, /delete node|a release before/);
+});
+
 test('wake tells of a rollback', async () => {
   assert.match(
     await world({}, stalled('RolledBack')).plugin('wake'),

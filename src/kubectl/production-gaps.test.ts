@@ -12,12 +12,6 @@ const example = readFileSync(join(import.meta.dirname, '../../examples/productio
 const objects = [...parseAllDocuments(example)].map((one) => one.toJS() as Required<StoredObject>);
 const specOf = (kind: string) => objects.find((one) => one.kind === kind)?.spec;
 
-/** What the checklist has a person add once the example runs. */
-const added = {
-  deletionProtection: true,
-  version: 'v0.10.0',
-  bootstrap: { restore: { destination: { s3: { bucket: 'backups' } } } },
-};
 const holding = (...types: readonly string[]) =>
   types.map((type) => ({ type, status: 'True', reason: 'Fine', message: '' }));
 const saved = {
@@ -30,10 +24,7 @@ const conditions = holding('FaultTolerant', 'StorageHealthy', 'MonitoringReady',
 const running = { conditions, backup: { lastSuccessful: saved, lastVerified: saved } };
 
 function production(cluster: object = {}, schedule: object = {}, status: object = {}) {
-  const found = world(
-    { ...specOf('EtcdCluster'), ...added, ...cluster },
-    { ...running, ...status },
-  );
+  const found = world({ ...specOf('EtcdCluster'), ...cluster }, { ...running, ...status });
   found.put('etcdBackupSchedule', 'main', {
     spec: { ...specOf('EtcdBackupSchedule'), ...schedule },
     status: { conditions: holding('Streaming') },

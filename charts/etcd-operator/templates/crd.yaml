@@ -2195,7 +2195,8 @@ spec:
                         ry-cert|discovery-key|discovery-cacert|discovery-user|discovery-password|di\
                         scovery-fallback|discovery-srv|discovery-srv-name|strict-reconfig-check|lis\
                         ten-metrics-urls|force-new-cluster|force-new-cluster-once|force-new-cluster\
-                        -bump-from|unsafe-no-fsync|config-file|prefix-quota-file)(=.*)?$'))"
+                        -bump-from|force-new-cluster-cut-log|unsafe-no-fsync|config-file|prefix-quo\
+                        ta-file)(=.*)?$'))"
                       message: "each of these belongs to the operator: name, data-dir, wal-dir, listen-peer-urls,
                         listen-client-urls, listen-client-http-urls, max-learners,
                         initial-advertise-peer-urls, initial-cluster, initial-cluster-state,
@@ -2206,8 +2207,8 @@ spec:
                         discovery-cert, discovery-key, discovery-cacert, discovery-user,
                         discovery-password, discovery-fallback, discovery-srv, discovery-srv-name,
                         strict-reconfig-check, listen-metrics-urls, force-new-cluster,
-                        force-new-cluster-once, force-new-cluster-bump-from, unsafe-no-fsync,
-                        config-file, prefix-quota-file"
+                        force-new-cluster-once, force-new-cluster-bump-from,
+                        force-new-cluster-cut-log, unsafe-no-fsync, config-file, prefix-quota-file"
                     - rule: "!self.exists(option,
                         option.matches('^--(experimental-)?(cert-file|key-file|client-cert-auth|cli\
                         ent-cert-file|client-key-file|client-crl-file|client-cert-allowed-hostname|\
@@ -7751,6 +7752,9 @@ spec:
                           type: integer
                           description: The Raft index at the end of the survivor's log.
                           format: int64
+                        hasLogHole:
+                          type: boolean
+                          description: Whether that log is cut at a hole.
                         copies:
                           type: array
                           description: Members and backups with data, the newest first.
@@ -7811,6 +7815,9 @@ spec:
                           type: integer
                           description: The Raft index at the end of the survivor's log.
                           format: int64
+                        hasLogHole:
+                          type: boolean
+                          description: Whether that log is cut at a hole.
                         backedUpRevision:
                           type: integer
                           description: How far a backup went, if it was ahead.

@@ -22,3 +22,31 @@ export type HasExitReason = { readonly exitReason: ExitReason };
 export function exitError(exitReason: ExitReason, message: string, options?: ErrorOptions): Error {
   return Object.assign(new Error(message, options), { exitReason });
 }
+
+/** What is left of a member whose log has a hole. The same line has it, beside DamagedData. */
+export type LogHole = {
+  /** Of the last entry before the hole. */
+  readonly term: number;
+  readonly index: number;
+  /** Of the store. Each entry from there up to the hole may add one revision. */
+  readonly appliedIndex: number;
+  readonly revision: number;
+};
+
+export const logHoleField = 'log-before-hole';
+
+export function formatLogHole({ term, index, appliedIndex, revision }: LogHole): string {
+  return `term=${term} index=${index} applied=${appliedIndex} revision=${revision}`;
+}
+
+/** Quoted text in the line cannot match, because its own quotes are escaped. */
+const logHolePattern = new RegExp(
+  `"${logHoleField}": ?"term=(\\d+) index=(\\d+) applied=(\\d+) revision=(\\d+)"`,
+);
+
+export function readLogHole(output: string): LogHole | undefined {
+  const found = logHolePattern.exec(output);
+  if (found === null) return undefined;
+  const [term = 0, index = 0, appliedIndex = 0, revision = 0] = found.slice(1).map(Number);
+  return { term, index, appliedIndex, revision };
+}

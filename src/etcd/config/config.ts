@@ -67,6 +67,7 @@ export type Config = {
   /** Like `forceNewCluster`, but only once for each distinct value; '' disables it. */
   readonly forceNewClusterOnce: string;
   readonly forceNewClusterBumpFrom: number;
+  readonly forceNewClusterCutsLog: boolean;
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
   /** Whole heartbeats per election timeout, rounded down. */
@@ -424,6 +425,7 @@ function readRecovery(settings: Settings) {
     forceNewCluster: settings.flag('force-new-cluster'),
     forceNewClusterOnce: settings.text('force-new-cluster-once'),
     forceNewClusterBumpFrom: settings.number('force-new-cluster-bump-from'),
+    forceNewClusterCutsLog: settings.flag('force-new-cluster-cut-log'),
   };
 }
 

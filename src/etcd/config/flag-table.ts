@@ -312,6 +312,12 @@ export const flagTable: readonly Flag[] = [
     "Count the bump of force-new-cluster-once from this revision, if it is above the member's.",
   ),
   unsafe(
+    'force-new-cluster-cut-log',
+    'bool',
+    'false',
+    'Let force-new-cluster-once end the log at its first hole, and lose every write after it.',
+  ),
+  unsafe(
     'unsafe-no-fsync',
     'bool',
     'false',

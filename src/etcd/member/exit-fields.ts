@@ -2,16 +2,22 @@ import type { LogFields } from '../../base/log.ts';
 import {
   type ExitReason,
   exitReasonField,
+  formatLogHole,
   type HasExitReason,
+  type LogHole,
+  logHoleField,
 } from '../../base/reports/exit-reason.ts';
 import { causesOf } from '../../base/text/error-text.ts';
 import { isLmdbDamage } from '../storage/backend/lmdb/lmdb-errors.ts';
 
-type Coded = Error & Partial<HasExitReason> & { readonly code?: unknown };
+type Coded = Error & Partial<HasExitReason> & { readonly code?: unknown; logHole?: LogHole };
 
 /** The fields of the last log line before a failing exit. The code is last, where no cut gets it. */
 export function exitFields(error?: unknown): LogFields {
-  return { error, [exitReasonField]: exitReasonOf(causesOf(error)) };
+  const causes: readonly Coded[] = causesOf(error);
+  const hole = causes.find(({ logHole }) => logHole)?.logHole;
+  const ofHole = hole && { [logHoleField]: formatLogHole(hole) };
+  return { error, ...ofHole, [exitReasonField]: exitReasonOf(causes) };
 }
 
 function exitReasonOf(causes: readonly Coded[]): ExitReason {

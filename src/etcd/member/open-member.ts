@@ -2,6 +2,7 @@ import type { Log } from '../../base/log.ts';
 import { memoryLimit } from '../../base/system/memory-share.ts';
 import { Contention } from '../api/top/contention.ts';
 import { boot } from '../bootstrap/boot.ts';
+import { withLogHole } from '../bootstrap/cut-log.ts';
 import { recordForceToken } from '../bootstrap/force-once.ts';
 import { requireOwnData } from '../bootstrap/own-data.ts';
 import type { Config } from '../config/config.ts';
@@ -105,7 +106,9 @@ export async function openMember(
     revision: state.current.store.currentRevision,
     random: environment.random,
   });
-  const booted = await boot({ ...bootOptions, state: state.position() });
+  const booted = await boot({ ...bootOptions, state: state.position() }).catch((error) => {
+    throw withLogHole(error, state.position(), state.current.store.currentRevision);
+  });
   await requireOwnData(config, booted, membersOf(state, booted), security.dialer, clock);
   state.identify(booted.memberId);
   for (const folder of [dir.state, dir.snap, dir.wal]) await anchored?.anchor(folder);

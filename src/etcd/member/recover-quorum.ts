@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { revisionBump } from '../../base/revision-bump.ts';
 import type { Entry } from '../../proto/generated/raftpb.ts';
 import { type BootOptions, boot, continueLogAt } from '../bootstrap/boot.ts';
+import { cutLog } from '../bootstrap/cut-log.ts';
 import { requireOwnData } from '../bootstrap/own-data.ts';
 import { membersOf } from '../consensus/replicated-log.ts';
 import type { LiveState } from '../state/live-state.ts';
@@ -28,6 +29,8 @@ export async function recoverQuorum(
   const config = { ...options.config, forceNewCluster: true };
   const folder = join(dir.root, 'member');
   const origin = await beginForcedOrigin(disk, folder, state.current.store.currentRevision);
+  const lost = config.forceNewClusterCutsLog ? await cutLog(dir.wal, state.position()) : undefined;
+  if (lost !== undefined) log.warn('cut the log at its hole', { lost });
   const booted = await boot({ ...options, config, state: state.position() });
   try {
     await requireOwnData(config, booted, membersOf(state, booted), dialer, clock);

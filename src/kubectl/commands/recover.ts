@@ -7,7 +7,7 @@ import {
 } from '../../operator/api/cluster/recovery.ts';
 import { isReplica } from '../../operator/api/cluster/replica.ts';
 import { conditionIn } from '../../operator/api/conditions.ts';
-import { newerBackupOf } from '../../operator/features/recovery/copies.ts';
+import { lostWrites, newerBackupOf } from '../../operator/features/recovery/copies.ts';
 import {
   type Cluster,
   findAwakeCluster,
@@ -55,7 +55,7 @@ async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<vo
   }
   if (spec.storageSpec.medium === 'Memory' || spec.recovery?.quorumLoss.policy === 'Disabled')
     throw new Error(state);
-  const { survivor, revision, lostMembers, confirmation } = loss;
+  const { survivor, revision, confirmation } = loss;
   const newer = chooseCopy(call, cluster, loss);
   const source = `${survivor} at revision ${revision}`;
   const fate = isReplica(cluster)
@@ -65,7 +65,7 @@ async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<vo
     call,
     name,
     `${name} will recover from ${source}. ` +
-      `Any later write that only ${lostMembers.join(' or ')} had ${fate}; ` +
+      `Any ${lostWrites(loss)} ${fate}; ` +
       (newer ? `${newer.name} has some of them.` : 'there may have been none.'),
   );
   // The code stands for what was just shown. The operator ignores it if the survivor has changed.

@@ -10,8 +10,7 @@ export async function allClusters({ api }: CommandContext) {
   return items.map(clusterOf).map(({ name, metadata, status }) => ({
     namespace: metadata.namespace,
     name,
-    // Every release reports etcd's version, so only the image tells them apart.
-    release: releaseOf(status.lastGoodTemplate?.image ?? ''),
+    release: status.lastGoodTemplate?.release ?? releaseOf(status.lastGoodTemplate?.image ?? ''),
     phase: status.phase,
     ready: status.ready,
     lastBackup: status.backup?.lastSuccessful.time,

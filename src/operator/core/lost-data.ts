@@ -1,5 +1,6 @@
 /** Detects that no member has usable data, and suggests a restore. */
 
+import { type LogHole, readLogHole } from '../../base/reports/exit-reason.ts';
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import { isReplica } from '../api/cluster/replica.ts';
 import { type Cause, withRemedies } from '../api/conditions.ts';
@@ -7,13 +8,33 @@ import { formedClusterId, requestedRestore } from './active-restore.ts';
 import { isBeingTakenOver } from './lifecycle.ts';
 import { exitsWithoutData } from './pod-state.ts';
 import { reseedRemedy, restoreSuggestions } from './restore-advice.ts';
-import { hasQuorum, type MemberState } from './state.ts';
+import { hasQuorum, isInMemory, type MemberState } from './state.ts';
 import type { PlanInput } from './step.ts';
 
 export const needsRestore = 'NeedsRestore';
 
+/** The hole in the member's log, if a recovery may cut the log there. */
+export function logHoleOf({ cluster, nowMs }: PlanInput, member: MemberState): LogHole | undefined {
+  const { pod, volume, workload, isRemoved } = member;
+  if (!pod || !exitsWithoutData(member, nowMs) || isRemoved || isInMemory(cluster))
+    return undefined;
+  if (volume?.state !== 'bound' || volume.id !== workload?.volumeId) return undefined;
+  if (cluster.spec.recovery?.quorumLoss.policy === 'Disabled') return undefined;
+  return readLogHole(pod.lastOutput);
+}
+
+/** Whether no member can start on its data, and no other volume may have it. */
+export function hasNoUsableMember(input: PlanInput): boolean {
+  return restoreAdvice(input) !== undefined;
+}
+
 /** Undefined while any member or volume may have the data, and once a restore is requested. */
 export function lossOfAllData(input: PlanInput): Cause | undefined {
+  const isSalvageable = input.state.members.some((member) => logHoleOf(input, member));
+  return isSalvageable ? undefined : restoreAdvice(input);
+}
+
+function restoreAdvice(input: PlanInput): Cause | undefined {
   const { cluster, observed, state, nowMs } = input;
   const { spec, status } = cluster;
   const id = formedClusterId(cluster);

@@ -94,6 +94,8 @@ export type MemberPlan = MemberTemplate &
     readonly recovery?: string | undefined;
     /** The revision from which that recovery's bump counts, if not from the member's own. */
     readonly bumpFrom?: number | undefined;
+    /** Whether that recovery ends the member's log at a hole. */
+    readonly cutsLog?: boolean | undefined;
   };
 
 export function templateIn(plan: MemberTemplate): MemberTemplate {

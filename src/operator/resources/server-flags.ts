@@ -43,6 +43,7 @@ export function serverFlags(
     `--initial-cluster-token=${bootstrap.initialClusterToken}`,
     ...(plan.recovery === undefined ? [] : [`--force-new-cluster-once=${plan.recovery}`]),
     ...(plan.bumpFrom === undefined ? [] : [`--force-new-cluster-bump-from=${plan.bumpFrom}`]),
+    ...(plan.cutsLog ? ['--force-new-cluster-cut-log'] : []),
   ];
 }
 

@@ -90,6 +90,7 @@ const oursAlone = [
   'prefix-quota-file',
   'force-new-cluster-once',
   'force-new-cluster-bump-from',
+  'force-new-cluster-cut-log',
 ];
 
 test('our help has every flag of etcd’s, in the same group, with the same default', {

@@ -75,6 +75,8 @@ step('a bare manifest gets the default requests, which yield to a LimitRange', a
   await kubectl('delete', 'limitrange', '-n', namespace, 'small');
 });
 
+let bootstrap: object;
+
 step(
   'the example is admitted under a compute quota',
   async () => {
@@ -91,10 +93,15 @@ step(
     await make('Secret', 'backup-recipients', { stringData: { recipients } });
     await make('Secret', 'backup-identity', { stringData: { identity } });
     const example = readFileSync(join(repositoryRoot, 'examples/production.yaml'), 'utf8');
-    const filledIn = example.replace('{ bucket: fill-in, region: fill-in }', JSON.stringify(s3));
+    const filledIn = example.replaceAll('{ bucket: fill-in, region: fill-in }', JSON.stringify(s3));
     for (const document of parseAllDocuments(filledIn)) {
       if (document.get('kind') === 'EtcdCluster') {
         document.setIn(['spec', 'etcdOptions'], patientMembers.etcdOptions);
+        document.deleteIn(['spec', 'version']);
+        document.setIn(['spec', 'image'], image);
+        // The next step needs members that try to form. The story of a lost site has the first start.
+        bootstrap = (document.toJS() as { spec: { bootstrap: object } }).spec.bootstrap;
+        document.deleteIn(['spec', 'bootstrap']);
         if (isLab) document.setIn(['spec', 'storageSpec', 'storageClassName'], 'xfs');
         if (isLabOrKind) document.setIn(['spec', 'networkPolicy'], { clients });
       }
@@ -124,6 +131,7 @@ step(
     const kinds = ['podmonitors', 'prometheusrules'].map((one) => `${one}.monitoring.coreos.com`);
     t.after(() => kubectl('delete', 'crd', ...kinds));
     await cluster.settled(3);
+    await cluster.patch({ bootstrap });
     for (const type of ['TLSReady', 'AuthReady', 'BackupReady', 'MonitoringReady']) {
       await cluster.statusWith(
         type,
@@ -135,17 +143,7 @@ step(
     for (const { spec } of await cluster.pods())
       assert.ok(spec?.containers[0]?.args?.includes('--auto-compaction-retention=3600s'));
     const plugin = join(repositoryRoot, 'bin/kubectl-etcd');
-    const shown = await command(plugin, 'status', 'main', '-n', namespace, '-o', 'json');
-    const overview = JSON.parse(shown) as {
-      productionGaps: { what: string }[];
-      schedules: unknown[];
-    };
-    // The checklist has a person add these once the example runs.
-    const left = ['protection from deletion', 'a fixed version', 'a way to rebuild the site'];
-    assert.deepEqual(
-      [overview.productionGaps.map(({ what }) => what), overview.schedules.length],
-      [left, 1],
-    );
+    await until('the check', () => command(plugin, 'status', 'main', '-n', namespace, '--check'));
   },
   skip,
 );
@@ -260,6 +258,7 @@ step(
     t.diagnostic(report);
     const values = await cluster.ask((client) => client.get('/app/key'), cluster.rootClient);
     assert.deepEqual(values, ['saved', 'saved', 'saved']);
+    await cluster.patch({ deletionProtection: false });
     await kubectl('delete', 'namespace', namespace, '--wait=false');
   },
   skip,

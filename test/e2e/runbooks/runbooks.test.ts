@@ -149,11 +149,13 @@ step('every acknowledged write is there, and the stranger never got in', async (
   await kubectl('delete', 'namespace', namespace, '--wait=false');
 });
 
-/** Without the schedule, so that no backup exists, and with the writer's prefix and little CPU. */
+/** Without backups or protection from deletion, and with the writer's prefix and little CPU. */
 async function applyExample(): Promise<void> {
   await makeNamespace(namespace);
   const example = read('examples/production.yaml').replace('/app/', 'e2e/').replace('250m', '50m');
   for (const document of parseAllDocuments(example)) {
+    for (const field of ['version', 'deletionProtection', 'bootstrap'])
+      document.deleteIn(['spec', field]);
     const object = document.toJS() as { readonly kind: string; readonly metadata: object };
     if (object.kind !== 'EtcdBackupSchedule')
       await applyManifest({ ...object, metadata: { ...object.metadata, namespace } });

@@ -1,7 +1,7 @@
 /** A power cut hits all three members, on disks that have confirmed syncs without keeping them. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
@@ -9,28 +9,14 @@ import { utf8Bytes, utf8Text } from '../../../src/base/bytes.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { MemberProcess } from '../../support/processes/member-process.ts';
 import { withCluster } from '../../support/processes/process-cluster.ts';
+import { loseSyncs } from '../../support/storage/damage.ts';
 import { faultRandom } from '../rounds.ts';
 
-const sectorBytes = 512;
 const [earlyCount, count] = [20, 80];
 const keyOf = (at: number): string => `k/${String(at).padStart(3, '0')}`;
-const valueOf = (at: number): string => `<${at}>`.padEnd(2 * sectorBytes, 'v');
+const valueOf = (at: number): string => `<${at}>`.padEnd(1_024, 'v');
 /** The first put has revision 2. */
 const revisionOf = (at: number): number => at + 2;
-
-/** The disk keeps an earlier store, and loses one sector of the log, within the put `at`. */
-function loseSyncs({ config: { dataDir } }: MemberProcess, at: number): void {
-  const state = join(dataDir, 'member/state');
-  rmSync(state, { recursive: true });
-  renameSync(`${dataDir}-state`, state);
-  const wal = join(dataDir, 'member/wal');
-  const path = join(wal, readdirSync(wal).find((name) => name.endsWith('.wal')) ?? '');
-  const bytes = readFileSync(path);
-  const start = bytes.indexOf(valueOf(at));
-  assert.ok(start > 0);
-  const sector = Math.ceil(start / sectorBytes) * sectorBytes;
-  writeFileSync(path, bytes.fill(0, sector, sector + sectorBytes));
-}
 
 /** Returns the revision at which surgery says that the data ends. */
 async function cutLog({ config: { dataDir } }: MemberProcess): Promise<number> {
@@ -61,7 +47,7 @@ test('three logs with holes give a cluster with exactly the writes that surgery 
     const kept: number[] = [];
     for (const member of members) {
       const lost = earlyCount + random.below(count - earlyCount - 10);
-      loseSyncs(member, lost);
+      loseSyncs(member.config.dataDir, valueOf(lost));
       member.start(cluster.initialCluster(), 'existing');
       await member.exited();
       assert.match(member.logText(), /"exit-reason":"DamagedData"/);

@@ -1,7 +1,7 @@
 /** `etcd-ts up` replaces a member with a damaged store, and leads through the salvage of the last one. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
@@ -13,7 +13,7 @@ import {
   withClient,
   withUp,
 } from '../../support/processes/up-cluster.ts';
-import { changeStoredBytes } from '../../support/storage/damage.ts';
+import { changeStoredBytes, loseSyncs } from '../../support/storage/damage.ts';
 import { until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
@@ -87,18 +87,7 @@ for (const size of [1, 3]) {
           if (hibernate === 'true')
             await statusWith(up, 'stopped members', ({ phase }) => phase === 'Hibernated');
         }
-        if (size > 1) {
-          const words = /write (\S+recover-quorum: "\w+") below metadata.annotations/;
-          const [, line] = await until(
-            'the offer',
-            () => words.exec(up.outputTail(200)) ?? undefined,
-          );
-          const manifest = readFileSync(up.manifestPath, 'utf8');
-          writeFileSync(
-            up.manifestPath,
-            manifest.replace('metadata:\n', `$&  annotations: { ${line} }\n`),
-          );
-        }
+        if (size > 1) await confirmRecovery(up);
         await statusWith(
           up,
           'healthy members',
@@ -108,6 +97,59 @@ for (const size of [1, 3]) {
         assert.equal(await withClient(up, (client) => client.get('a')), undefined);
       }),
   );
+}
+
+for (const size of [1, 3]) {
+  test(
+    `with a hole in each of ${size} logs, a confirmed recovery keeps the longest`,
+    { skip },
+    () =>
+      withUp(size, async (up) => {
+        const { members } = up.status();
+        const values = ['a', 'b', 'c', 'd', 'e'].map((key) => [key, `<${key}>`.padEnd(1_100, key)]);
+        await up.stop();
+        for (const { dataDir } of members)
+          cpSync(join(dataDir, 'member/state'), `${dataDir}-state`, { recursive: true });
+        await up.run([]);
+        await up.settled(size);
+        for (const [key = '', value = ''] of values)
+          await withClient(up, (client) => client.put(key, value));
+        await up.stop();
+        // The last member loses the put of `d`, and the others an earlier one.
+        for (const [at, { dataDir }] of members.entries())
+          loseSyncs(dataDir, values[4 - size + at]?.[1] ?? '');
+        await up.run([]);
+        const { recovery } = await statusWith(up, 'an offer', (one) => !!one.recovery?.quorumLoss);
+        assert.equal(recovery?.quorumLoss?.hasLogHole, true);
+        await statusWith(up, 'all', (one) => one.recovery?.quorumLoss?.copies?.length === size);
+        await confirmRecovery(up);
+        const status = await statusWith(
+          up,
+          'healthy members',
+          (one) => one.ready === `${size}/${size}`,
+        );
+        assert.equal(status.recovery?.dataLoss?.survivor, members.at(-1)?.name);
+        const kept = await withClient(up, (client) =>
+          Promise.all(values.map(async ([key = '']) => (await client.get(key)) !== undefined)),
+        );
+        assert.deepEqual(kept, [true, true, true, false, false]);
+        assert.match(
+          JSON.stringify(status.conditions),
+          /any write after the hole in its log is lost/,
+        );
+      }),
+  );
+}
+
+async function confirmRecovery(up: UpCluster): Promise<void> {
+  const words = /write (\S+recover-quorum: "\w+") below metadata.annotations/;
+  const [, line] = await until('the offer', () => {
+    const code = statusOf(up).recovery?.quorumLoss?.confirmation ?? 'none';
+    const offers = up.outputTail(200).split('\n');
+    return words.exec(offers.find((one) => one.includes(code)) ?? '') ?? undefined;
+  });
+  const manifest = readFileSync(up.manifestPath, 'utf8');
+  writeFileSync(up.manifestPath, manifest.replace('metadata:\n', `$&  annotations: { ${line} }\n`));
 }
 
 /** Stops the cluster, damages that many members, and starts it again. */

@@ -1,5 +1,6 @@
 /** Silently corrupts a stopped member's store, as a faulty disk would. */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { MemberConfig, MemberProcess } from '../processes/member-process.ts';
 
@@ -34,4 +35,22 @@ export function storeFiles({ config }: DamagedMember): string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name));
+}
+
+/**
+ * The disk keeps the earlier store in `DATA_DIR-state`, and loses one sector of the log within this
+ * value, which must have at least 1,024 bytes.
+ */
+export function loseSyncs(dataDir: string, value: string): void {
+  const sectorBytes = 512;
+  const state = join(dataDir, 'member/state');
+  rmSync(state, { recursive: true });
+  renameSync(`${dataDir}-state`, state);
+  const wal = join(dataDir, 'member/wal');
+  const path = join(wal, readdirSync(wal).find((name) => name.endsWith('.wal')) ?? '');
+  const bytes = readFileSync(path);
+  const start = bytes.indexOf(value);
+  assert.ok(start > 0);
+  const sector = Math.ceil(start / sectorBytes) * sectorBytes;
+  writeFileSync(path, bytes.fill(0, sector, sector + sectorBytes));
 }

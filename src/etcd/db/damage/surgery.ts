@@ -5,6 +5,7 @@ import { silentLog } from '../../../base/log.ts';
 import { revisionBump } from '../../../base/revision-bump.ts';
 import { plural } from '../../../base/text/plural.ts';
 import type { Flag } from '../../../command-line/flag-values.ts';
+import { cutLog } from '../../bootstrap/cut-log.ts';
 import { readApplied } from '../../state/apply/applied-index.ts';
 import type { Backend, Bucket } from '../../storage/backend/backend.ts';
 import { openStore } from '../../storage/backend/checksums/open-store.ts';
@@ -33,7 +34,6 @@ import {
 import { type CopiedLog, finishAfterLoss, replayFlag } from './after-loss.ts';
 import type { ChangedKeys } from './changed-keys.ts';
 import { checkDir, checkResult } from './check.ts';
-import { cutLog } from './cut-log.ts';
 import { Findings } from './findings.ts';
 import type { LmdbFile } from './lmdb-file.ts';
 import { LmdbReads, type SkippedElements } from './lmdb-reads.ts';
@@ -185,7 +185,10 @@ async function salvageInto(call: DbCall, plan: SalvagePlan, cutsLog = false): Pr
       }
       withoutSilentLoss(salvaged, call.flags.isOn('skip-damaged'), '--skip-damaged');
       if (changed === undefined && !cutsLog) return salvaged;
-      const ofLog = cutsLog && log ? [await cutLog(log.wal, backend.read(readApplied))] : [];
+      const message = cutsLog && log && (await cutLog(log.wal, backend.read(readApplied)));
+      if (cutsLog && !message)
+        throw new DbRefusal('the log has no hole, so there is nothing to cut');
+      const ofLog = message ? [{ table: 'log', page: undefined, message }] : [];
       const replays = call.flags.isOn(replayFlag.name);
       const keptRevision = await finishAfterLoss(backend, changed, log, replays);
       return { ...salvaged, losses: [...losses, ...ofLog], keptRevision };

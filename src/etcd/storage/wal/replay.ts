@@ -19,6 +19,8 @@ export class WalCorruptError extends Error implements HasExitReason {
   readonly exitReason = 'DamagedData';
   readonly path: string;
   readonly offset: number;
+  /** The last entry that a replay has read before it. */
+  lastGood: Position | undefined;
 
   constructor(path: string, offset: number, reason: string, options?: ErrorOptions) {
     super(`wal: ${path} at offset ${offset}: ${reason}`, options);
@@ -136,6 +138,9 @@ export async function replaySegments(
       if (loss !== undefined && purpose !== 'lossy') throw new WalLossError(path, offset, loss);
       const filledBytes = reader.endsOwn || purpose === 'lossy' ? fileBytes : 0;
       end = { torn, isEmptyBehind: isEmpty, filledBytes };
+    } catch (error) {
+      if (error instanceof WalCorruptError) error.lastGood = replay.last;
+      throw error;
     } finally {
       await file.close();
     }
@@ -195,6 +200,10 @@ class Replay {
   /** Entries are the only results that refer to the reader's buffers. */
   get holdsEntries(): boolean {
     return this.#entries.length > 0;
+  }
+
+  get last(): Position {
+    return this.#entries.at(-1) ?? this.#from;
   }
 
   /** Takes the unmarked entries that come next, as `record` would, but much faster. */

@@ -74,6 +74,7 @@ const remains = {
   revision: integer("The survivor's applied revision."),
   raftTerm: integer("The Raft term at the end of the survivor's log."),
   raftIndex: integer("The Raft index at the end of the survivor's log."),
+  hasLogHole: flag('Whether that log is cut at a hole.').exactOptional(),
 };
 
 export const recoveryStatus = reported('A permanent quorum loss, and the recovery from it.', {

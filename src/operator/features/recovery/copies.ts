@@ -1,8 +1,9 @@
 /** The copies of the data that are left after a lost quorum, and which of them is the newest. */
 
-import type { DataCopy, QuorumLossStatus } from '../../api/cluster/recovery.ts';
+import type { DataCopy, DataLossStatus, QuorumLossStatus } from '../../api/cluster/recovery.ts';
 import { isReplica } from '../../api/cluster/replica.ts';
 import { isoSeconds } from '../../api/conditions.ts';
+import { logHoleOf } from '../../core/lost-data.ts';
 import { backupsOfOwnHistory } from '../../core/restore-advice.ts';
 import type { MemberState } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
@@ -25,7 +26,7 @@ export function copiesOf(input: PlanInput, { best, others }: LostQuorum): DataCo
       restore: settings.advice.restore(cluster, flags),
     }),
   );
-  const reach = reachOf(members[0]);
+  const reach = reachOf(input, members[0]);
   return [
     ...backups.filter(({ revision }) => revision > reach),
     ...members.map((member) => memberCopy(input, member)),
@@ -34,24 +35,34 @@ export function copiesOf(input: PlanInput, { best, others }: LostQuorum): DataCo
 }
 
 /** A recovery also applies the end of the survivor's log, where each entry may be one revision. */
-function reachOf(survivor: MemberState | undefined): number {
+function reachOf(input: PlanInput, survivor: MemberState | undefined): number {
+  const hole = survivor && logHoleOf(input, survivor);
+  if (hole !== undefined) return hole.revision + hole.index - hole.appliedIndex;
   const { revision = 0, raftAppliedIndex = 0 } = survivor?.report ?? {};
   return revision + Math.max(0, (survivor?.logEnd?.index ?? 0) - raftAppliedIndex);
 }
 
 /** A member knows no time of its last write, so this is when it stopped being ready, or now. */
-function memberCopy({ cluster, nowMs }: PlanInput, { name, report }: MemberState): DataCopy {
+function memberCopy(input: PlanInput, member: MemberState): DataCopy {
+  const [{ cluster, nowMs }, { name, report }] = [input, member];
   const { members = [], recovery } = cluster.status ?? {};
   const known = recovery?.quorumLoss?.copies?.find((one) => one.name === name);
   const recorded = members.find((one) => one.name === name);
   const since = recorded?.phase === 'Ready' ? undefined : recorded?.lastTransitionTime;
   const time = known?.time ?? since ?? isoSeconds(nowMs);
-  return { name, revision: report?.revision ?? 0, time };
+  return { name, revision: (report ?? logHoleOf(input, member))?.revision ?? 0, time };
 }
 
 /** The backup that has writes which the survivor lacks, if there is one. */
 export function newerBackupOf({ copies }: Pick<QuorumLossStatus, 'copies'>): DataCopy | undefined {
   return copies?.[0]?.restore === undefined ? undefined : copies[0];
+}
+
+/** The writes that a recovery gives up. */
+export function lostWrites({ lostMembers, hasLogHole }: QuorumLossStatus | DataLossStatus): string {
+  return hasLogHole
+    ? 'write after the hole in its log'
+    : `later write that only ${lostMembers.join(' or ')} had`;
 }
 
 /** Such as `EtcdBackupSchedule nightly (revision 90 of 2026-12-23T13:00:00Z)`. */

@@ -24,7 +24,7 @@ import { upgradeRemedy, withheldRecovery } from '../../core/unsupported-members.
 import { awaitQuorum } from '../../core/waits.ts';
 import type { Feature } from '../../feature.ts';
 import { disarm } from '../../member-client/member-actions.ts';
-import { describeCopy, newerBackupOf } from './copies.ts';
+import { describeCopy, lostWrites, newerBackupOf } from './copies.ts';
 import { withSalvage } from './damage-advice.ts';
 import { reportDamage } from './damage-report.ts';
 import { disarmAlarms } from './disarm-alarms.ts';
@@ -122,9 +122,13 @@ function recoveredJustNow({ cluster, state }: PlanInput, now: string): DataLossS
 function lossAdvice(input: PlanInput, loss: QuorumLossStatus): Cause {
   const { cluster, settings } = input;
   const { survivor, lostMembers, revision, phase, confirmation } = loss;
-  const what = `the quorum is permanently lost: the data of ${lostMembers.join(', ')} is gone`;
+  const cause = loss.hasLogHole
+    ? `the longest log, that of ${survivor}, has a hole, and a recovery loses every write after it`
+    : `the data of ${lostMembers.join(', ')} is gone`;
+  const what = `the quorum is permanently lost: ${cause}`;
   const isDamaged = input.state.members.some(({ name, damage }) => name === survivor && damage);
-  const rest = `the ${isDamaged ? 'damaged ' : ''}data of ${survivor} (revision ${revision})`;
+  const reach = `revision ${revision}${loss.hasLogHole ? ' or later' : ''}`;
+  const rest = `the ${isDamaged ? 'damaged ' : ''}data of ${survivor} (${reach})`;
   const lost = (more: string): Cause => ({ reason: 'QuorumLost', message: `${what}${more}` });
   if (phase === 'Recovering') return lost(`; recovering from ${rest}`);
   if (!mayRestart(input, survivor)) {
@@ -187,11 +191,11 @@ function backedUpWrites({ backedUpRevision: revision }: DataLossStatus): string 
 
 function costOf(input: PlanInput, loss: DataLossStatus): Cause {
   const { cluster, settings } = input;
-  const { survivor, lostMembers, revision, recoveredAt, confirmation, keptVolumes } = loss;
+  const { survivor, revision, recoveredAt, confirmation, keptVolumes } = loss;
   const kept = keptVolumes.length === 0 ? '' : `; retained volumes: ${keptVolumes.join(', ')}`;
   const what =
     `at ${recoveredAt} the cluster was recovered from ${survivor} at revision ` +
-    `${revision}; any later write that only ${lostMembers.join(' or ')} had is lost, ` +
+    `${revision}; any ${lostWrites(loss)} is lost, ` +
     `${backedUpWrites(loss)}${kept}. ${clientNotice(input, loss)}`;
   const cost: Cause = { reason: 'QuorumRecovered', message: what };
   const command = settings.advice.annotate(cluster, acceptLossAnnotation, confirmation);

@@ -16,6 +16,8 @@ export type LostQuorum = {
   readonly revision: number;
   /** The other members that still have data. */
   readonly others: readonly string[];
+  /** The best log has a hole, and `logEnd` is the entry before it. */
+  readonly hasLogHole?: true;
 };
 
 /**
@@ -49,7 +51,8 @@ function assess(state: ClusterState, cluster: EtcdCluster) {
     return logEnd === undefined ? [] : [{ member, logEnd }];
   });
   living.sort(
-    (a, b) => compare(b.logEnd, a.logEnd) || Number(!b.member.damage) - Number(!a.member.damage),
+    (a, b) =>
+      compareLogs(b.logEnd, a.logEnd) || Number(!b.member.damage) - Number(!a.member.damage),
   );
   // An old member of a takeover shows only its commit index, and cannot be restarted alone.
   const best = living.find(({ member }) => !member.old);
@@ -123,6 +126,6 @@ function logEndOf({ report, logEnd, old }: MemberState): LogEnd | undefined {
 }
 
 /** Raft's own order of logs. */
-function compare(a: LogEnd, b: LogEnd): number {
+export function compareLogs(a: LogEnd, b: LogEnd): number {
   return a.term - b.term || a.index - b.index;
 }

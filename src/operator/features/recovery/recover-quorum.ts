@@ -53,7 +53,8 @@ export const recoverQuorum = phaseRequester(
         : recovery.isCertain;
     if (needsRestart) {
       const bumpFrom = bumpFromOf(input, recovery.loss);
-      const member = { ...memberPlan(input, name, workload), recovery: confirmation, bumpFrom };
+      const forced = { recovery: confirmation, bumpFrom, cutsLog: recovery.loss.hasLogHole };
+      const member = { ...memberPlan(input, name, workload), ...forced };
       const permit = exempt('Recovery', workload);
       return act('RecoveringQuorum', [{ kind: 'ensure-member', member, permit }]);
     }

@@ -15,6 +15,7 @@ import {
   historyOf,
   scheduleWith,
 } from '../../../../test/support/operator/stored-backups.ts';
+import { formatLogHole, logHoleField } from '../../../base/reports/exit-reason.ts';
 import { readEtcdBackup } from '../../api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import { acceptLossAnnotation, recoverAnnotation } from '../../api/cluster/recovery.ts';
@@ -42,6 +43,7 @@ type Given = {
   readonly lastIndex?: number;
   readonly isConfirmed?: boolean;
   readonly backups?: ObservedBackups | undefined;
+  readonly isListingBackups?: true;
 };
 
 /** Runs one pass, starting from the status of `given.before`. */
@@ -59,7 +61,9 @@ function pass(members: Readonly<Record<string, MemberOptions>>, given: Given = {
       streamOf(name, BigInt(at + 1), 0n, { lastIndex }),
     ),
   });
-  return reconcile(inputOf(cluster, { ...observed, backups: given.backups }, startMs + laterMs));
+  const { backups, isListingBackups = false } = given;
+  const seen = { ...observed, backups, isListingBackups };
+  return reconcile(inputOf(cluster, seen, startMs + laterMs));
 }
 
 function wordOf({ status }: ReconcileResult): string {
@@ -308,4 +312,82 @@ test('a silent member with data blocks recovery, and the status says how to set 
     messageOf(result, 'Available'),
     /main-4 may have .*kubectl label pvc -n db data-main-4-0 etcd-ts\.dev\/retained=true$/,
   );
+});
+
+test('a dead member is not shown as joining, although no quorum confirms the list', () => {
+  const dead = { ...isolated, report: false } as const;
+  const { members } = pass({ 'main-0': dead, 'main-1': isolated, 'main-2': dead }).status;
+  assert.deepEqual(new Set(members.map(({ phase }) => phase)), new Set(['Unhealthy']));
+});
+
+test('an operator that has not listed the backups yet begins no recovery', () => {
+  const before = pass(two);
+  const annotations = { [recoverAnnotation]: wordOf(before) };
+  const phases = [{ isListingBackups: true } as const, {}].map(
+    (more) => pass(two, { before, annotations, ...more }).status.recovery?.quorumLoss?.phase,
+  );
+  assert.deepEqual(phases, ['WaitingForConfirmation', 'Recovering']);
+});
+
+function withHoleAfter(index: number, restartCount = 5): MemberOptions {
+  const hole = formatLogHole({ term: 2, index, appliedIndex: 600, revision: 40 });
+  const lastOutput = JSON.stringify({ [logHoleField]: hole, 'exit-reason': 'DamagedData' });
+  const container = { state: 'terminated', reason: 'Error', exitCode: 1 } as const;
+  return { report: false, pod: { isReady: false, restartCount, lastOutput, container } };
+}
+
+const holes = { 'main-0': withHoleAfter(650), 'main-1': withHoleAfter(690), 'main-2': lost };
+
+test('of the logs with a hole the longest is offered, and is cut only after a confirmation', () => {
+  const recovery = { quorumLoss: { policy: 'Automatic' } };
+  const cluster = clusterOf({ size: 3, recovery }, formed);
+  const before = pass(holes, { cluster, before: pass(holes, { cluster }), laterMs: 3_600_000 });
+  const { survivor, phase, copies = [] } = before.status.recovery?.quorumLoss ?? {};
+  assert.deepEqual(
+    [survivor, phase, copies.map(({ name }) => name)],
+    ['main-1', 'WaitingForConfirmation', ['main-1', 'main-0']],
+  );
+  assert.match(messageOf(before, 'QuorumLost'), /has a hole.*revision 40 or later/);
+  const given = { cluster, annotations: { [recoverAnnotation]: wordOf(before) } };
+  const confirmed = pass(holes, { ...given, before });
+  const kept = {
+    workload: false,
+    pod: false,
+    report: false,
+    volume: { isRetained: true },
+  } as const;
+  const alone = { ...holes, 'main-0': kept, 'main-2': stopped };
+  const { actions } = pass(alone, { ...given, before: confirmed });
+  const plan = actions.find((action) => action.kind === 'ensure-member')?.member;
+  assert.deepEqual([plan?.name, plan?.recovery, plan?.cutsLog], ['main-1', wordOf(before), true]);
+});
+
+test('a member that answers is preferred to a hole in a log that is no longer', () => {
+  const survivorOf = (index: number) => {
+    const { status } = pass({ ...two, 'main-0': withHoleAfter(index) });
+    const { survivor, hasLogHole, copies } = status.recovery?.quorumLoss ?? {};
+    return [survivor, hasLogHole, copies?.length];
+  };
+  assert.deepEqual(survivorOf(700), ['main-1', undefined, 2]);
+  assert.deepEqual(survivorOf(701), ['main-0', true, 2]);
+});
+
+test('no hole is offered beside a quorum or a silent member, after one exit, or if disabled', () => {
+  const disabled = clusterOf({ size: 3, recovery: { quorumLoss: { policy: 'Disabled' } } }, formed);
+  const results = [
+    pass({ 'main-0': withHoleAfter(650), 'main-1': {}, 'main-2': {} }, { isConfirmed: true }),
+    pass({ ...holes, 'main-2': { ...isolated, report: false } }),
+    pass({ 'main-0': withHoleAfter(650, 0), 'main-1': lost, 'main-2': lost }),
+    pass(holes, { cluster: disabled }),
+  ];
+  assert.deepEqual(results.map(wordOf), ['', '', '', '']);
+});
+
+test('a backup that is ahead of all that a cut could keep comes first', () => {
+  const firstOf = (revision: number) => {
+    const schedules = [readEtcdBackupSchedule(scheduleWith([historyOf(1, 'c1', revision)]))];
+    const { status } = pass(holes, { backups: { backups: [], schedules } });
+    return status.recovery?.quorumLoss?.copies?.[0]?.restore !== undefined;
+  };
+  assert.deepEqual([130, 131].map(firstOf), [false, true]);
 });

@@ -5,11 +5,13 @@ import {
   recoverAnnotation,
 } from '../../api/cluster/recovery.ts';
 import { isoSeconds } from '../../api/conditions.ts';
+import { logHoleOf } from '../../core/lost-data.ts';
 import { type ClusterState, hasQuorum, isInMemory, isLost } from '../../core/state.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
 import { withheldRecovery } from '../../core/unsupported-members.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { copiesOf, newerBackupOf } from './copies.ts';
+import { withLogHoles } from './log-holes.ts';
 import { type LostQuorum, lostQuorumOf } from './lost-quorum.ts';
 
 /** A permanently lost quorum and the state of its recovery. */
@@ -30,11 +32,12 @@ export function recoveryOf(input: PlanInput): Recovery | undefined {
   // Both are checked, because a member may confirm the list just after reporting no leader.
   if (hasQuorum(state)) return undefined;
   const before = cluster.status?.recovery?.quorumLoss;
-  const quorum = lostQuorumOf(state, cluster);
+  const quorum = withLogHoles(input, lostQuorumOf(state, cluster));
   if (quorum === undefined) {
     const isUnderWay = before?.phase === 'Recovering' && isWanted(input, before);
     if (!isUnderWay || !hasSurvivor(state, before)) return undefined;
-    return { loss: before, isCertain: isUnchangedWithoutList(state, before) };
+    const isCertain = isUnchangedWithoutList(state, before) || hasSameHole(input, before);
+    return { loss: before, isCertain };
   }
   const confirmation = confirmationOf(input, quorum);
   const since = isoSeconds(nowMs);
@@ -43,11 +46,13 @@ export function recoveryOf(input: PlanInput): Recovery | undefined {
       ? before
       : { ...remainsOf(quorum, state), confirmation, since, phase: 'WaitingForConfirmation' };
   // A stream may report its last changes only after the loss. An operator that has just started
-  // has not listed the backups yet.
-  const isKnown = input.observed.backups !== undefined || seen.copies === undefined;
+  // has not listed the backups yet, so it begins no recovery that a newer one might rule out.
+  const { backups, isListingBackups } = input.observed;
+  const isKnown = backups !== undefined || seen.copies === undefined;
   const copies = isKnown ? copiesOf(input, quorum) : seen.copies;
   const loss = { ...seen, copies: copies ?? [] };
-  const phase = isWanted(input, loss) ? 'Recovering' : 'WaitingForConfirmation';
+  const mustWait = isListingBackups === true && seen.phase !== 'Recovering';
+  const phase = isWanted(input, loss) && !mustWait ? 'Recovering' : 'WaitingForConfirmation';
   return { loss: { ...loss, phase }, isCertain: true };
 }
 
@@ -61,6 +66,7 @@ function remainsOf(quorum: LostQuorum, { members }: ClusterState) {
     revision: quorum.revision,
     raftTerm: quorum.logEnd.term,
     raftIndex: quorum.logEnd.index,
+    ...(quorum.hasLogHole && { hasLogHole: true }),
   };
 }
 
@@ -88,11 +94,23 @@ function isWanted(input: PlanInput, loss: QuorumLossStatus): boolean {
   // Once members have stopped, a backup's late report must not leave the recovery half done.
   const isNewest = newerBackupOf(loss) === undefined || loss.phase === 'Recovering';
   if (given === loss.confirmation && isNewest) return true;
+  // Cutting a log loses acknowledged writes for certain, so only a person decides that.
+  if (loss.hasLogHole) return false;
   return policy === 'Automatic' && nowMs - Date.parse(loss.since) >= graceWindowMs;
 }
 
-function hasSurvivor({ members }: ClusterState, { survivor }: QuorumLossStatus): boolean {
-  return members.some((one) => one.name === survivor && !isLost(one));
+function hasSurvivor({ members }: ClusterState, loss: QuorumLossStatus): boolean {
+  const survivor = members.find(({ name }) => name === loss.survivor);
+  if (survivor === undefined) return false;
+  // A member with a hole counts as lost until it has restarted.
+  const mayBeCut = loss.hasLogHole === true && survivor.verdict.problem?.kind === 'DataDamaged';
+  return !isLost(survivor) || mayBeCut;
+}
+
+/** Once the others have stopped, only the survivor's last exit shows that nothing has changed. */
+function hasSameHole(input: PlanInput, { survivor, raftIndex }: QuorumLossStatus): boolean {
+  const member = input.state.members.find(({ name }) => name === survivor);
+  return member !== undefined && logHoleOf(input, member)?.index === raftIndex;
 }
 
 /**

@@ -18,7 +18,12 @@ const example = readFileSync(
 );
 
 const manifests: readonly Stored[] = [
-  ...parseAllDocuments(example).map((document) => document.toJS() as Stored),
+  ...parseAllDocuments(example).map((document) => {
+    // The mistakes meet a cluster that these fields do not protect.
+    for (const field of ['version', 'deletionProtection', 'bootstrap'])
+      document.deleteIn(['spec', field]);
+    return document.toJS() as Stored;
+  }),
   { kind: 'Secret', metadata: { name: 'backup-store' }, data: {} },
   { kind: 'Secret', metadata: { name: 'backup-recipients' }, data: { recipients: '' } },
 ];

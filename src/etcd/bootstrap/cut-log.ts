@@ -1,0 +1,49 @@
+/** Ends a member's log at its first hole, as a disk that lies about syncs leaves one. */
+import { rm, truncate } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import type { LogHole } from '../../base/reports/exit-reason.ts';
+import { causesOf } from '../../base/text/error-text.ts';
+import type { Applied } from '../state/apply/applied-index.ts';
+import { DbRefusal } from '../storage/data-dir/refusal.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { WalCorruptError } from '../storage/wal/replay.ts';
+import { segmentsAmong } from '../storage/wal/segment.ts';
+import { readTail } from './conversion/replay-log.ts';
+
+/**
+ * Returns what is lost, or undefined if there is no hole. The caller must have a copy of the log.
+ * Only the part that a start would read counts, from the store's applied index on. The records
+ * behind a hole may be intact, but applying them would skip writes. A crash leaves the same hole.
+ */
+export async function cutLog(wal: string, applied: Applied): Promise<string | undefined> {
+  const read = () => readTail(wal, applied, nodeDisk);
+  const hole = await read().then(
+    () => undefined,
+    (error: unknown) => {
+      if (error instanceof WalCorruptError) return error;
+      throw error;
+    },
+  );
+  if (hole === undefined) return undefined;
+  const names = segmentsAmong(await nodeDisk.list(wal)).map(({ name }) => name);
+  const at = names.indexOf(basename(hole.path));
+  // A segment that has lost its first record has no header, and goes as a whole.
+  const gone = names.slice(hole.offset === 0 ? at : at + 1);
+  for (const name of gone.reverse()) await rm(join(wal, name));
+  await nodeDisk.syncDir(wal);
+  if (hole.offset > 0) await truncate(hole.path, hole.offset);
+  const { entries } = await read().catch((cause: unknown) => {
+    throw new DbRefusal('no usable log is left before the hole: restore a backup', { cause });
+  });
+  const last = entries.at(-1)?.index ?? applied.index;
+  return `every entry after index ${last}; the hole is in ${names[at]} at offset ${hole.offset}`;
+}
+
+/** Adds to the error of a start what `cutLog` would keep, which the operator lists as a copy. */
+export function withLogHole(error: unknown, applied: Applied, revision: number): unknown {
+  const { lastGood } = causesOf(error).find((one) => one instanceof WalCorruptError) ?? {};
+  if (lastGood === undefined) return error;
+  const { term, index } = lastGood.index > applied.index ? lastGood : applied;
+  const logHole: LogHole = { term, index, appliedIndex: applied.index, revision };
+  return Object.assign(error as Error, { logHole });
+}

@@ -1,0 +1,38 @@
+/**
+ * A member whose log has a hole cannot start, but a recovery can cut the log there. Its last log
+ * line says what that would keep, so it counts as a copy of the data.
+ */
+import { hasNoUsableMember, logHoleOf } from '../../core/lost-data.ts';
+import type { PlanInput } from '../../core/step.ts';
+import { compareLogs, type LostQuorum } from './lost-quorum.ts';
+
+/** `quorum` is what the members that answer show. One of them wins among logs of equal length. */
+export function withLogHoles(
+  input: PlanInput,
+  quorum: LostQuorum | undefined,
+): LostQuorum | undefined {
+  const { members } = input.state;
+  const withHoles = members
+    .flatMap((member) => {
+      const hole = logHoleOf(input, member);
+      return hole === undefined ? [] : [{ name: member.name, hole }];
+    })
+    .sort((a, b) => compareLogs(b.hole, a.hole));
+  const [first] = withHoles;
+  if (first === undefined || (quorum === undefined && !hasNoUsableMember(input))) return quorum;
+  const names = withHoles.map(({ name }) => name);
+  if (quorum !== undefined && compareLogs(quorum.logEnd, first.hole) >= 0)
+    return { ...quorum, others: [...quorum.others, ...names] };
+  const { term, index, revision } = first.hole;
+  const answering = quorum === undefined ? [] : [quorum.best, ...quorum.others];
+  const lost = quorum?.lost ?? members.map(({ name }) => name);
+  return {
+    voterCount: quorum?.voterCount ?? members.length,
+    lost: lost.filter((name) => name !== first.name),
+    best: first.name,
+    logEnd: { term, index },
+    revision,
+    others: [...answering, ...names.slice(1)],
+    hasLogHole: true,
+  };
+}
