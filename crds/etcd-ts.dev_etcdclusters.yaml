@@ -5687,8 +5687,7 @@ spec:
                       properties:
                         confirmation:
                           type: string
-                          description: The token for the annotations. It identifies the survivor and the end of its log, so a
-                            leftover annotation cannot confirm a later recovery.
+                          description: The token for the annotations. It changes with the survivor's log.
                         survivor:
                           type: string
                           description: The member whose data the cluster continues with.
@@ -5699,7 +5698,7 @@ spec:
                             type: string
                         keptVolumes:
                           type: array
-                          description: Other volumes with data; they are set aside unchanged.
+                          description: Other volumes with data, which are kept.
                           items:
                             type: string
                         revision:
@@ -5708,11 +5707,11 @@ spec:
                           format: int64
                         raftTerm:
                           type: integer
-                          description: The Raft term at the end of the survivor's log.
+                          description: The last term in the survivor's log.
                           format: int64
                         raftIndex:
                           type: integer
-                          description: The Raft index at the end of the survivor's log.
+                          description: The last index in that log.
                           format: int64
                         hasLogHole:
                           type: boolean
@@ -5750,8 +5749,7 @@ spec:
                       properties:
                         confirmation:
                           type: string
-                          description: The token for the annotations. It identifies the survivor and the end of its log, so a
-                            leftover annotation cannot confirm a later recovery.
+                          description: The token for the annotations. It changes with the survivor's log.
                         survivor:
                           type: string
                           description: The member whose data the cluster continues with.
@@ -5762,7 +5760,7 @@ spec:
                             type: string
                         keptVolumes:
                           type: array
-                          description: Other volumes with data; they are set aside unchanged.
+                          description: Other volumes with data, which are kept.
                           items:
                             type: string
                         revision:
@@ -5771,11 +5769,11 @@ spec:
                           format: int64
                         raftTerm:
                           type: integer
-                          description: The Raft term at the end of the survivor's log.
+                          description: The last term in the survivor's log.
                           format: int64
                         raftIndex:
                           type: integer
-                          description: The Raft index at the end of the survivor's log.
+                          description: The last index in that log.
                           format: int64
                         hasLogHole:
                           type: boolean

@@ -59,7 +59,7 @@ test('status names each trouble of a replica once, with its remedies', async () 
   for (const [fields, once, expected] of [
     [{ stop }, 'the hashes differ', /"reseeds":"c1".*etcd promote main --force -n db/s],
     [{ completeMs: 0, problem: 'no route' }, 'no route', /Repair the source.*kubectl edit/],
-    [{ changedUsers: '0000aaaa' }, 'have changed', /--acknowledge-users=0000aaaa/],
+    [{ changedUsers: '0000aaaa', usersLeft: 'no ann' }, 'no ann', /--acknowledge-users=0000aaaa/],
     [{ unverified: 'it was busy' }, 'it was busy', /could not be compared/],
   ] as const) {
     const text = await standby(fields).plugin('status');

@@ -7725,8 +7725,7 @@ spec:
                       properties:
                         confirmation:
                           type: string
-                          description: The token for the annotations. It identifies the survivor and the end of its log, so a
-                            leftover annotation cannot confirm a later recovery.
+                          description: The token for the annotations. It changes with the survivor's log.
                         survivor:
                           type: string
                           description: The member whose data the cluster continues with.
@@ -7737,7 +7736,7 @@ spec:
                             type: string
                         keptVolumes:
                           type: array
-                          description: Other volumes with data; they are set aside unchanged.
+                          description: Other volumes with data, which are kept.
                           items:
                             type: string
                         revision:
@@ -7746,11 +7745,11 @@ spec:
                           format: int64
                         raftTerm:
                           type: integer
-                          description: The Raft term at the end of the survivor's log.
+                          description: The last term in the survivor's log.
                           format: int64
                         raftIndex:
                           type: integer
-                          description: The Raft index at the end of the survivor's log.
+                          description: The last index in that log.
                           format: int64
                         hasLogHole:
                           type: boolean
@@ -7788,8 +7787,7 @@ spec:
                       properties:
                         confirmation:
                           type: string
-                          description: The token for the annotations. It identifies the survivor and the end of its log, so a
-                            leftover annotation cannot confirm a later recovery.
+                          description: The token for the annotations. It changes with the survivor's log.
                         survivor:
                           type: string
                           description: The member whose data the cluster continues with.
@@ -7800,7 +7798,7 @@ spec:
                             type: string
                         keptVolumes:
                           type: array
-                          description: Other volumes with data; they are set aside unchanged.
+                          description: Other volumes with data, which are kept.
                           items:
                             type: string
                         revision:
@@ -7809,11 +7807,11 @@ spec:
                           format: int64
                         raftTerm:
                           type: integer
-                          description: The Raft term at the end of the survivor's log.
+                          description: The last term in the survivor's log.
                           format: int64
                         raftIndex:
                           type: integer
-                          description: The Raft index at the end of the survivor's log.
+                          description: The last index in that log.
                           format: int64
                         hasLogHole:
                           type: boolean

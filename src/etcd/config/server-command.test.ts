@@ -58,6 +58,7 @@ test("the defaults match etcd's", () => {
     forceNewCluster: false,
     forceNewClusterOnce: '',
     forceNewClusterBumpFrom: 0,
+    forceNewClusterCutsLog: false,
     heartbeatIntervalMs: 100,
     electionTimeoutMs: 1000,
     electionTimeoutTicks: 10,

@@ -68,7 +68,7 @@ for (const [image, release, isOwn] of [
   ['x@sha256:00', 'earlier', false],
   ['x@sha256:00', '0.9', true],
 ] as const) {
-  test(`${image}, reporting ${release}, is restored by ${isOwn ? 'its own' : 'the default'} image`, () => {
+  test(`${image} of ${release} is ${isOwn ? '' : 'not '}restored by its own image`, () => {
     const passes = new Passes({ image }, allOn(image));
     passes.more = reporting(release);
     passes.after(1);

@@ -99,7 +99,7 @@ step(
         document.setIn(['spec', 'etcdOptions'], patientMembers.etcdOptions);
         document.deleteIn(['spec', 'version']);
         document.setIn(['spec', 'image'], image);
-        // The next step needs members that try to form. The story of a lost site has the first start.
+        // The next step needs members that try to form. lost-site/ tests the first start.
         bootstrap = (document.toJS() as { spec: { bootstrap: object } }).spec.bootstrap;
         document.deleteIn(['spec', 'bootstrap']);
         if (isLab) document.setIn(['spec', 'storageSpec', 'storageClassName'], 'xfs');

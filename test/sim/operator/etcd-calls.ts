@@ -74,7 +74,7 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
         );
       store.defragment(name);
     }),
-    // No fault of the model takes all members back, and a raise would cost every client its watches.
+    // No fault of the model takes all members back, and a raise ends every client's watches.
     on(Data.RaiseRevision, () => world.accuse('raises a revision that has not gone back')),
     on(Failover.Drain, () => {}),
     on(Failover.ForgetLeader, ({ leaderId, term }) => {

@@ -64,16 +64,14 @@ const dataCopy = reported('', {
 
 /** The data from which the cluster can be recovered. */
 const remains = {
-  confirmation: text(
-    'The token for the annotations. It identifies the survivor and the end of its log, so a ' +
-      'leftover annotation cannot confirm a later recovery.',
-  ),
+  // So a leftover annotation cannot confirm a later recovery.
+  confirmation: text("The token for the annotations. It changes with the survivor's log."),
   survivor: text('The member whose data the cluster continues with.'),
   lostMembers: texts('The members whose data is lost.'),
-  keptVolumes: texts('Other volumes with data; they are set aside unchanged.'),
+  keptVolumes: texts('Other volumes with data, which are kept.'),
   revision: integer("The survivor's applied revision."),
-  raftTerm: integer("The Raft term at the end of the survivor's log."),
-  raftIndex: integer("The Raft index at the end of the survivor's log."),
+  raftTerm: integer("The last term in the survivor's log."),
+  raftIndex: integer('The last index in that log.'),
   hasLogHole: flag('Whether that log is cut at a hole.').exactOptional(),
 };
 

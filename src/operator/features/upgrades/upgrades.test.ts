@@ -18,7 +18,7 @@ import type { PlanInput } from '../../core/step.ts';
 import { dataImagesOf } from '../../core/template/data-format.ts';
 import { withRunningSettings } from '../../core/template/last-good.ts';
 
-const good = { image: 'etcd-ts:v0.8.0' };
+const good = { image: 'etcd-ts:v0.9.1' };
 const next = { ...good, etcdOptions: ['--snapshot-count=5'] };
 const noQuorum = { isConfirmed: false, leader: 0n };
 /** The fixtures' time is a Sunday's midnight in UTC, so this opens after an hour. */
@@ -459,7 +459,7 @@ test('a canary whose pods are deleted before they come up still fails in time', 
 
 test('a rollback says what it puts back, in one event, and quotes no option', () => {
   const passes = failed(
-    { ...next, image: 'x:v0.8.1' },
+    { ...next, image: 'x:v0.9.2' },
     { ...good, etcdOptions: ['--host-whitelist=secret'] },
   );
   const { status, actions } = passes.after(1, {
@@ -467,7 +467,7 @@ test('a rollback says what it puts back, in one event, and quotes no option', ()
   });
   assert.match(
     status.update?.message ?? '',
-    /go back to image etcd-ts:v0.8.0 and the earlier etcdOptions \(/,
+    /go back to image etcd-ts:v0.9.1 and the earlier etcdOptions \(/,
   );
   assert.deepEqual(actions, []);
 });
