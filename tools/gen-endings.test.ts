@@ -54,6 +54,7 @@ const closest: Record<EndingReason, readonly [file: string, name: string]> = {
   'loading-snapshot': [api, 'ends within the request timeout'],
   'auth-enabled': [api, 'predates authentication'],
   'user-deleted': [api, 'outlasts a new password'],
+  'password-changed': ['src/etcd/api/grpc/watch-rights.test.ts', 'a new password ends'],
   'watch-denied': ['src/etcd/api/grpc/watch-rights.test.ts', 'moves to another role'],
   'watch-compacted': [
     'src/etcd/state/watch/compaction-hold.test.ts',

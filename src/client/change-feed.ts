@@ -427,7 +427,8 @@ class Progress {
 }
 
 function assertGoesOn({ canceled, compactRevision, cancelReason }: WatchResponse): void {
-  if (compactRevision !== 0) {
+  // A watch that has lost its permission names a revision too, but nothing is compacted.
+  if (compactRevision !== 0 && cancelReason === '') {
     const reason = `the cluster has compacted its history up to revision ${compactRevision}`;
     throw new SeriesEnded(reason, { compactRevision });
   }

@@ -110,11 +110,12 @@ export class Watcher {
     for (const watch of this.#watches) {
       if (watch.id !== response.watchId && !isForAll) continue;
       this.#advance(watch, response);
-      const isOver = response.canceled;
-      if (!isOver || response.compactRevision !== 0) watch.tell({ kind: 'response', response });
+      const { canceled: isOver, cancelReason } = response;
+      // A watch that has lost its permission names a revision too, but nothing is compacted.
+      const hasReason = cancelReason !== '';
+      const isCompacted = response.compactRevision !== 0 && !hasReason;
+      if (!isOver || isCompacted) watch.tell({ kind: 'response', response });
       if (!isOver) continue;
-      const { cancelReason } = response;
-      const hasReason = cancelReason !== '' && response.compactRevision === 0;
       this.#end(
         watch,
         hasReason ? { kind: 'lost', reason: new Error(cancelReason) } : { kind: 'over' },

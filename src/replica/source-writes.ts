@@ -57,7 +57,7 @@ export class SourceWrites {
         await this.#requireCompacted();
         this.isUnknown = true;
         this.revision = revision;
-      } else if (response.compactRevision > 0) {
+      } else if (response.compactRevision > 0 && response.cancelReason === '') {
         this.close();
         this.isUnknown = true;
         this.revision = response.compactRevision - 1;

@@ -474,7 +474,7 @@ export function testCall(
   return {
     metadata: (name) => metadata[name],
     signal,
-    viaGateway: false,
+    viaGateway: metadata[':gateway'] !== undefined,
     certificateSubject: metadata[':certificate'],
     remoteAddress: metadata[':address'],
     deadlineMs: Number.POSITIVE_INFINITY,

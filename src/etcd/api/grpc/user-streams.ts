@@ -1,18 +1,21 @@
+import { equalBytes } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { everyShared } from '../../../base/shared-timer.ts';
-import { EtcdError } from '../../../proto/errors.ts';
+import { Code, EtcdError, StatusError } from '../../../proto/errors.ts';
+import type { LoginEnd } from '../../state/watch/watch-stream.ts';
 import { endedFor } from '../../telemetry/calls/endings.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import { AbortableStream } from '../forwarded-stream.ts';
-import type { Access } from '../service/access.ts';
+import { type Access, tokenOf } from '../service/access.ts';
 
 const CHECK_MS = 1_000;
 /** A client that keeps opening watches must not keep its stream for good. */
 const DELAYS_MAX = 10;
 
 /**
- * Ends the streams of a deleted user, which etcd leaves open. No data is sent on one once this
- * member has applied the deletion, and it fails at the next check.
+ * Ends the streams of a deleted user, and those whose token came from a password that has changed.
+ * etcd leaves both open. No data is sent on one once this member has applied the change, and it
+ * fails at the next check.
  */
 export class UserStreams {
   readonly #access: Access;
@@ -45,17 +48,25 @@ export class UserStreams {
   }
 }
 
+/** Its token may expire later, which ends no stream. */
+type Login = {
+  readonly name: string;
+  /** An auth revision at which the user existed. */
+  readonly revision: number;
+  /** The hash at that revision; undefined for a login by certificate. */
+  readonly password: Uint8Array | undefined;
+};
+
 export class UserStream extends AbortableStream {
   /**
    * Set by a handler that asks `isCutOff` itself before it sends data; its writes are not dropped.
    * It is called before the stream fails, and returns true if it has sent something. The failure
    * then waits for the next check, because etcd's Go client drops unread messages when it comes.
    */
-  beforeFailure: (() => boolean) | undefined;
+  beforeFailure: ((reason: LoginEnd) => boolean) | undefined;
   readonly #access: Access;
-  /** The user, and an auth revision at which it existed. Its token may expire later. */
-  #user: { readonly name: string; readonly revision: number } | undefined;
-  #isDeleted = false;
+  #login: Login | undefined;
+  #ended: LoginEnd | undefined;
   #delays = 0;
 
   constructor(stream: RpcStream, call: Call, access: Access, onOver: () => void) {
@@ -66,13 +77,13 @@ export class UserStream extends AbortableStream {
 
   /** Undefined while authentication has been off, or the credentials name no user. */
   get userName(): string | undefined {
-    if (this.#user === undefined) this.#identify();
-    return this.#user?.name;
+    if (this.#login === undefined) this.#identify();
+    return this.#login?.name;
   }
 
   check(): void {
-    if (!this.isCutOff()) return;
-    if (this.beforeFailure?.() === true && this.#delays < DELAYS_MAX) this.#delays += 1;
+    if (!this.isCutOff() || this.#ended === undefined) return;
+    if (this.beforeFailure?.(this.#ended) === true && this.#delays < DELAYS_MAX) this.#delays += 1;
     else this.end();
   }
 
@@ -90,19 +101,31 @@ export class UserStream extends AbortableStream {
 
   /** A stream whose messages were dropped must not end as a success. */
   override end(): void {
-    if (!this.#isDeleted) return super.end();
-    const error = endedFor('user-deleted', new EtcdError('PermissionDenied'), {
-      user: this.#user?.name,
-    });
-    this.abort(error);
+    if (this.#ended === undefined) return super.end();
+    // After UNAVAILABLE, a client that knows the new password logs in and resumes.
+    const error =
+      this.#ended === 'user-deleted'
+        ? new EtcdError('PermissionDenied')
+        : new StatusError(Code.unavailable, 'etcdserver: the password has changed, log in again');
+    this.abort(endedFor(this.#ended, error, { user: this.#login?.name }));
   }
 
   /** Once true, it stays so. */
   isCutOff(): boolean {
-    if (this.#isDeleted || !this.#access.isEnabled) return this.#isDeleted;
-    if (this.#user === undefined) this.#identify();
-    else this.#isDeleted = !this.#access.hasUserSince(this.#user.name, this.#user.revision);
-    return this.#isDeleted;
+    if (this.#ended === undefined && this.#access.isEnabled) {
+      if (this.#login === undefined) this.#identify();
+      else this.#ended = this.#endOf(this.#login);
+    }
+    return this.#ended !== undefined;
+  }
+
+  /** The hashes are compared, because a snapshot from the leader may have brought the change. */
+  #endOf({ name, revision, password }: Login): LoginEnd | undefined {
+    if (revision === this.#access.revision) return undefined;
+    if (!this.#access.hasUserSince(name, revision)) return 'user-deleted';
+    const now = this.#access.passwordHashOf(name);
+    const isSame = password === undefined || password === now || equalBytes(password, now);
+    return isSame ? undefined : 'password-changed';
   }
 
   #dropsWrites(): boolean {
@@ -113,7 +136,9 @@ export class UserStream extends AbortableStream {
   #identify(): void {
     const { revision, isEnabled } = this.#access;
     const name = isEnabled ? this.#access.userOf(this.call) : undefined;
-    if (name !== undefined && this.#access.hasUserSince(name, revision))
-      this.#user = { name, revision };
+    if (name === undefined || !this.#access.hasUserSince(name, revision)) return;
+    const hasToken = tokenOf(this.call) !== undefined;
+    const password = hasToken ? this.#access.passwordHashOf(name) : undefined;
+    this.#login = { name, revision, password };
   }
 }

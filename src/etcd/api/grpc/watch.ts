@@ -48,7 +48,7 @@ export function serveWatch(
     readable: () => service.readableBy(ofUser?.userName),
     reopen: () => (canReopen(call) ? reopenWithCredentials() : undefined),
   });
-  if (ofUser !== undefined) ofUser.beforeFailure = () => watches.cancelProxied();
+  if (ofUser !== undefined) ofUser.beforeFailure = (reason) => watches.cancelProxied(reason);
   const onAbort = (): void => watches.fail(call.signal.reason as Error);
   if (call.signal.aborted) return onAbort();
   call.signal.addEventListener('abort', onAbort, { once: true });

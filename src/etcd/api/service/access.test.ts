@@ -72,7 +72,8 @@ test('a certificate identifies its owner, but not the clients of a gateway', asy
   const member = await enabled();
   const certificate = { ':certificate': 'ann' };
   assert.equal(await put(member, 'b', certificate), 'put');
-  for (const mark of ['grpcgateway-accept', 'x-forwarded-host']) {
+  // Our own gateway marks every call. etcd's once did so only for one with an Accept header.
+  for (const mark of [':gateway', 'grpcgateway-accept', 'x-forwarded-host']) {
     const refused = await put(member, 'b', { ...certificate, [mark]: '' });
     assert.equal(refused, '3 etcdserver: user name is empty', mark);
   }

@@ -93,6 +93,11 @@ export class Access {
     return this.#options.auth().hasUserSince(name, revision);
   }
 
+  /** Empty for a user without a password, or one that does not exist. */
+  passwordHashOf(name: string): Uint8Array {
+    return this.#options.auth().user(name)?.password ?? new Uint8Array(0);
+  }
+
   readableBy(name: string | undefined): KeyRanges {
     return this.#options.auth().readableBy(name);
   }

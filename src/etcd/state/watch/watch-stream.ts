@@ -237,25 +237,27 @@ export class WatchStream {
   }
 
   /**
-   * Ends the watches of clients behind etcd's grpc-proxy once this stream's user is deleted. The
+   * Ends the watches of clients behind etcd's grpc-proxy once this stream's login has ended. The
    * proxy serves all from one stream with the token of the first, and passes on no ending but a
-   * compaction. The revision named is the first one not sent, so resuming there loses nothing.
-   * Returns false if no watcher may be a proxy's.
+   * compaction. Returns false if no watcher may be a proxy's.
    */
-  cancelProxied(): boolean {
+  cancelProxied(reason: LoginEnd): boolean {
     const proxied = [...this.#watchers.values()].filter(({ options }) => mayBeProxied(options));
-    for (const watcher of proxied) this.#cancelDenied(watcher, 'user-deleted');
+    for (const watcher of proxied) this.#cancelDenied(watcher, reason);
     return proxied.length > 0;
   }
 
-  #cancelDenied(watcher: Watcher, reason: 'user-deleted' | 'watch-denied'): void {
-    const { id: watchId, nextRevision, options } = watcher;
+  /**
+   * The reply looks like a compaction too, because Python's etcd3 and etcd3gw ignore any other and
+   * would wait for ever. Its revision is the first one not sent, so resuming there loses nothing.
+   */
+  #cancelDenied(watcher: Watcher, reason: LoginEnd | 'watch-denied'): void {
+    const { id: watchId, nextRevision } = watcher;
     const unsent = this.#hub.isUpToDate(watcher) ? this.#hub.revision + 1 : nextRevision;
     this.#hub.endings.report(reason, { remote: this.client.address, revision: unsent });
     this.#forget(watcher);
     const cancelReason = new EtcdError('PermissionDenied').message;
-    const compactRevision = mayBeProxied(options) ? unsent : 0;
-    const reply = { watchId, canceled: true, compactRevision, cancelReason };
+    const reply = { watchId, canceled: true, compactRevision: unsent, cancelReason };
     this.#send(0, emptyBytes, encodeWatchResponse(reply));
   }
 
@@ -435,6 +437,8 @@ function watchTarget(key: Uint8Array, rangeEnd: Uint8Array): WatchTarget | undef
   if (rangeEnd.length === 1 && rangeEnd[0] === 0) return { from, to: undefined };
   return compareBytes(from, rangeEnd) < 0 ? { from, to: rangeEnd } : undefined;
 }
+
+export type LoginEnd = 'user-deleted' | 'password-changed';
 
 /** grpc-proxy asks for exactly these options, whatever its own clients ask for. */
 function mayBeProxied(options: WatcherOptions): boolean {

@@ -204,11 +204,18 @@ const calls = {
     when: 'The user that opened the stream [was deleted](../guides/users.md#watches).',
     result: '`permission denied`; behind grpc-proxy, a compaction',
   },
+  'password-changed': {
+    line: "ended a stream or watch: its user's password has changed",
+    level: 'warn',
+    when: 'The stream was opened with a token, and its user has [a new password](../guides/users.md#watches).',
+    result:
+      '`UNAVAILABLE`, so that the client logs in and resumes; behind grpc-proxy, a compaction',
+  },
   'watch-denied': {
     line: 'canceled a watch: its user may not read its keys any more',
     level: 'warn',
     when: "The user has [lacked the permission](../guides/users.md#watches) for the watch's keys for three seconds.",
-    result: '`permission denied`; behind grpc-proxy, a compaction',
+    result: 'a compaction, with the reason `permission denied`',
   },
   'watch-compacted': {
     line: 'canceled a watch: its next revision was compacted',
