@@ -23,9 +23,9 @@ export const nearlyFullShare = 0.8;
 
 /** When a member refuses writes to a prefix for its history. Shares are of the backend quota. */
 export const historyLimit = {
-  /** With fewer enforced prefixes, there is no neighbor to protect. */
-  enforcedMin: 2,
-  /** With less history in all of them, it is not what fills the store. */
+  /** With fewer declared prefixes, there is no neighbor to protect. */
+  prefixesMin: 2,
+  /** With less history and padding in the enforced ones, that is not what fills the store. */
   historyShare: 0.25,
   /** Above this share of the store, a prefix is limited if it has that much history alone. */
   firstShare: 0.85,
@@ -69,6 +69,18 @@ export function quotaProblems(quotas: readonly Omit<PrefixQuota, 'mode'>[]): Quo
     problems.push({ at: { index, field: 'size' }, message: 'must be from 1 byte to below 8Pi' });
   }
   return problems;
+}
+
+/**
+ * The quotas that can hold together. Of two nested ones the inner is left out. But a prefix that
+ * covers several others is left out itself: it may be a `/` from an unset variable.
+ */
+export function usableQuotas(all: readonly PrefixQuota[]): readonly PrefixQuota[] {
+  if (quotaProblems(all).length === 0) return all;
+  const sorted = all.filter((one) => quotaProblems([one]).length === 0).toSorted(byPrefix);
+  const rest = sorted.filter(({ prefix }, at) => !sorted[at + 2]?.prefix.startsWith(prefix));
+  const broken = new Set(quotaProblems(rest).map(({ at }) => at?.index));
+  return rest.filter((_, at) => !broken.has(at)).slice(0, prefixQuotasMax);
 }
 
 function prefixProblem(prefix: string, outer: string | undefined): string | undefined {

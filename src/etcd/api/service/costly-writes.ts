@@ -132,9 +132,20 @@ export class CostlyWrites {
     const decoded = request.put !== undefined || request.txn !== undefined ? request : undefined;
     const admitted = prefixes?.admit(request, bytes, call);
     if (admitted === undefined) return access.proposeFor(request, call, caller, decoded);
-    admitted
-      .then(() => access.proposeFor(request, call, caller, decoded))
-      .catch((error: unknown) => caller.failed(error));
+    const propose = (release: Release): void => {
+      const releasing = new ReleasingCaller(
+        caller,
+        caller.client ?? access.clientOf(call),
+        release,
+        false,
+      );
+      try {
+        access.proposeFor(request, call, releasing, decoded);
+      } catch (error) {
+        releasing.failed(error);
+      }
+    };
+    admitted.then(propose, (error: unknown) => caller.failed(error));
   }
 
   #gateOf(request: Write, bytes: number): [gate: FairGate | undefined, weight: number] {

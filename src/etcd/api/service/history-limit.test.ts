@@ -102,6 +102,17 @@ test('the renewals of limited tenants end before they bring the limit on the oth
   await store.assertLightIsUnhurt();
 });
 
+test('a tenant whose values take twice their size is stopped, also beside one that only warns', async () => {
+  const store = new SharedStore(backendBytes);
+  await store.declare(quota('0/', backendBytes), { ...quota('light/', 1e6), mode: 'Warn' });
+  // Its live keys take most of the store, so its history never reaches a quarter.
+  for (let i = 0; i < (0.8 * backendBytes) / 4_096; i++) store.force(`0/${i}`, 2_100);
+  store.share = 0.8;
+  while (store.share < 1 && (await store.write('0/0', 2_100))) store.sizeBytes += 4_096 - 2_100;
+  assert.ok(store.share < 0.95, `the store is at ${store.share}`);
+  await store.assertLightIsUnhurt();
+});
+
 test('no tenant is limited in a store that is full of live data or of undeclared keys', async () => {
   for (const keyOf of [(i: number) => `${i}/live`, () => 'undeclared']) {
     const store = await SharedStore.of(50);

@@ -139,6 +139,41 @@ test('small writes add a tenth at most, and a flood of them leaves room for smal
   }
 });
 
+test('updates in one transaction, or at one time, leave room for a lock', async () => {
+  const member = await filled();
+  const keys = Array.from({ length: 100 }, (_, i) => `b/small/${i}`);
+  for (const key of keys) member.force(key, 1);
+  const success = keys.map((key) => ({ requestPut: putOf(key, 4_000) }));
+  assert.match(await outcome(member.ask(KV.Txn, { success })), full);
+  const outcomes = await Promise.all(keys.map((key) => member.put(key, 4_000)));
+  const taken = outcomes.filter((one) => one === 'ok').length;
+  assert.ok(taken > 40 && taken < 60, `${taken} updates took half of the allowance`);
+  await carryOn(member);
+  for (const key of keys) await member.ask(KV.DeleteRange, { key: utf8Bytes(key) });
+  member.force('b/large', mib);
+  assert.equal(await member.put('b/leader', 4_000), 'ok', 'nothing stays reserved');
+});
+
+test('a deletion makes room for one small marker in its own branch and prefix', async () => {
+  const member = await filled(1.25);
+  member.force('c/other', 65_536);
+  const drop = (key: string, end = '') => ({
+    requestDeleteRange: { key: utf8Bytes(key), rangeEnd: utf8Bytes(end) },
+  });
+  const marker = (name: string, bytes = 3) => ({ requestPut: putOf(`b/gone/${name}`, bytes) });
+  for (const txn of [
+    { success: [drop('b/missing'), marker('a')] },
+    { success: [drop('c/other'), marker('a')] },
+    { success: [drop('b/z', 'd'), marker('a')] },
+    { success: [marker('a')], failure: [drop('b/1')] },
+    { success: [drop('b/1'), marker('a', 600)] },
+    { success: [drop('b/1'), marker('a'), marker('b')] },
+  ])
+    assert.match(await outcome(member.ask(KV.Txn, txn)), full);
+  const success = [marker('a'), drop('b/1'), drop('b/2', 'b/3'), marker('b')];
+  assert.equal(await outcome(member.ask(KV.Txn, { success })), 'ok');
+});
+
 test('a member that lags catches up before it refuses', async () => {
   const member = await filled();
   member.consensus.readBarrier = async () => void (await member.deletePrefix('b/1'));
@@ -260,8 +295,8 @@ test('history that grows after the count is limited at once', async () => {
   const member = await churned(quota('a/', 50_000), c);
   let taken = 0;
   while (taken < 40 && (await member.put('a/hot', 10_000)) === 'ok') taken += 1;
-  // With that of `c/`, the history passes a quarter before its own reaches 18 %.
-  assert.equal(taken, 20);
+  // Each version takes three pages. The mark falls to the store's 86 % at a history of 18 %.
+  assert.equal(taken, 16);
 });
 
 test('the limit on history starts above 85 % of the backend quota, and ends below 80 %', async () => {
@@ -278,7 +313,6 @@ test('the limit on history starts above 85 % of the backend quota, and ends belo
 test('history is not limited for a single quota, for Warn, or for what other keys have filled', async () => {
   for (const quotas of [
     [b],
-    [b, quota('c/', 1, 'Warn')],
     [quota('b/', 1, 'Warn'), c, quota('d/', 1)],
     [quota('a/', 50_000), c],
   ]) {

@@ -120,7 +120,12 @@ export class PrefixQuotas {
   }
 
   get #isNearlyFull(): boolean {
-    return this.#enforced >= historyLimit.enforcedMin && this.#storeShare > historyLimit.firstShare;
+    return this.#hasNeighbors && this.#storeShare > historyLimit.firstShare;
+  }
+
+  /** A neighbor that only warns needs the protection as much as any other. */
+  get #hasNeighbors(): boolean {
+    return this.#enforced > 0 && this.#quotas.length >= historyLimit.prefixesMin;
   }
 
   /** What a prefix may write to a nearly full store until it is counted. */
@@ -130,16 +135,16 @@ export class PrefixQuotas {
   }
 
   get #hasLargeHistory(): boolean {
-    const share = this.#shareOf(this.usage?.enforcedHistoryBytes ?? 0);
-    return share >= historyLimit.historyShare && this.#enforced >= historyLimit.enforcedMin;
+    const share = this.#shareOf(this.usage?.unchargedBytes ?? 0);
+    return share >= historyLimit.historyShare && this.#hasNeighbors;
   }
 
   #shareOf(bytes: number): number {
     return bytes / (this.#parts.backendQuotaBytes ?? Infinity);
   }
 
-  #limitStartOf({ history }: PrefixCount): number {
-    return historyLimitStart(this.#shareOf(history.bytes), this.#enforced);
+  #limitStartOf({ history, historyPadding }: PrefixCount): number {
+    return historyLimitStart(this.#shareOf(history.bytes + historyPadding.bytes), this.#enforced);
   }
 
   /** False once the renewals of a limited prefix would bring the limit on others with far less. */

@@ -3,6 +3,7 @@ import { type PrefixQuota, quotaBytesPerKey } from '../../../base/reports/prefix
 import { unlessDamaged } from '../../../proto/errors.ts';
 import { limits } from '../../config/limits.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
+import { pageBytes } from '../../storage/backend/lmdb/prepare-file.ts';
 import { ValueRef } from '../../storage/backend/value-ref.ts';
 import type { Change } from './change.ts';
 import { HistoryMarks } from './history-marks.ts';
@@ -28,6 +29,9 @@ export class PrefixCount implements VersionVisitor {
   /** What small writes have added since the prefix became full, less what was freed since. */
   smallWriteBytes = 0;
   history = new HistoryMarks();
+  /** What the store's pages hold beyond the bytes of its old versions, and of its live ones. */
+  historyPadding = new HistoryMarks();
+  livePaddingBytes = 0;
   scan: VersionScan;
 
   constructor(quota: PrefixQuota) {
@@ -53,18 +57,27 @@ export class PrefixCount implements VersionVisitor {
     return this.usedBytes >= this.sizeBytes;
   }
 
+  /** What the prefix takes of the store without using its quota. */
+  get unchargedBytes(): number {
+    return this.history.bytes + this.historyPadding.bytes + this.livePaddingBytes;
+  }
+
   live(bytes: number): void {
+    this.livePaddingBytes += paddingOf(bytes);
     this.liveKeys += 1;
     this.usedBytes += bytes + quotaBytesPerKey;
   }
 
   old(bytes: number, revision: number): void {
     this.history.add(bytes, revision);
+    const padding = paddingOf(bytes);
+    if (padding > 0) this.historyPadding.add(padding, revision);
   }
 
   restartScan(): void {
-    this.liveKeys = this.usedBytes = this.smallWriteBytes = 0;
+    this.liveKeys = this.usedBytes = this.smallWriteBytes = this.livePaddingBytes = 0;
     this.history = new HistoryMarks();
+    this.historyPadding = new HistoryMarks();
     this.scan = new VersionScan(this.key, this);
   }
 
@@ -73,6 +86,7 @@ export class PrefixCount implements VersionVisitor {
     const { usedBytes, isFull } = this;
     if (previousBytes > 0) {
       this.liveKeys -= 1;
+      this.livePaddingBytes -= paddingOf(previousBytes);
       this.usedBytes -= previousBytes + quotaBytesPerKey;
       this.old(previousBytes, main);
     }
@@ -100,7 +114,8 @@ export class PrefixUsage {
   readonly counts: readonly PrefixCount[];
   /** By these two, most writes skip the search for their prefix. */
   mayHaveFull = false;
-  enforcedHistoryBytes = 0;
+  /** Of the enforced prefixes. */
+  unchargedBytes = 0;
   readonly #prefixes: PrefixTable;
   readonly #isDiskBound: () => boolean;
   readonly #sizes = new LiveSizes();
@@ -119,14 +134,14 @@ export class PrefixUsage {
   /** Call it after a step of a scan, and now and then: changes never reset `mayHaveFull`. */
   renewBounds(): void {
     this.mayHaveFull = false;
-    this.enforcedHistoryBytes = 0;
+    this.unchargedBytes = 0;
     for (const count of this.counts) this.#sumUp(count, 0);
   }
 
-  /** `summedBytes` of its history are in the sum already. */
-  #sumUp({ isFull, history, isEnforced }: PrefixCount, summedBytes: number): void {
+  /** `summedBytes` of its uncharged bytes are in the sum already. */
+  #sumUp({ isFull, unchargedBytes, isEnforced }: PrefixCount, summedBytes: number): void {
     if (isFull) this.mayHaveFull = true;
-    if (isEnforced) this.enforcedHistoryBytes += history.bytes - summedBytes;
+    if (isEnforced) this.unchargedBytes += unchargedBytes - summedBytes;
   }
 
   /** The count of the prefix that `key` begins with. */
@@ -144,7 +159,7 @@ export class PrefixUsage {
     if (!count.scan.isComplete && !isBefore(key, count.scan.key)) return;
     // A large deletion would hold up the log while it reads each of its values from the disk.
     const isSlow = change.type === 1 && sub >= limits.slowGetKeysMax && this.#isDiskBound();
-    const summedBytes = count.history.bytes;
+    const summedBytes = count.unchargedBytes;
     if (isSlow) count.restartScan();
     else count.count(change, bytes, known || (previous ? storedBytes(txn, previous) : 0), lease);
     this.#sumUp(count, summedBytes);
@@ -152,9 +167,26 @@ export class PrefixUsage {
 
   /** Call it when the versions are gone: their space is not free before that. */
   compacted(revision: number): void {
-    for (const { history } of this.counts) history.compacted(revision);
+    for (const { history, historyPadding } of this.counts) {
+      history.compacted(revision);
+      historyPadding.compacted(revision);
+    }
     this.renewBounds();
   }
+}
+
+/** A record's key and headers take about this much beside its KeyValue. */
+const recordOverheadBytes = 64;
+
+/**
+ * The room that a version wastes. A record of more than half a page gets whole pages, so a value of
+ * 2 kB takes 4 KiB. Smaller ones share a page, and waste little if more than four fit.
+ */
+function paddingOf(bytes: number): number {
+  const size = bytes + recordOverheadBytes;
+  if (size <= pageBytes / 5) return 0;
+  if (size > pageBytes / 2) return Math.ceil(size / pageBytes) * pageBytes - size;
+  return Math.floor(pageBytes / Math.floor(pageBytes / size)) - size;
 }
 
 function storedBytes(txn: ReadTxn, { main, sub }: Revision): number {

@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import { emptyBytes } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { Pace } from '../../../base/pace.ts';
-import type { PrefixQuota } from '../../../base/reports/prefix-quotas.ts';
+import { type PrefixQuota, quotaBytesPerKey } from '../../../base/reports/prefix-quotas.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { atOnce, Budget } from '../../../base/steps.ts';
 import { DamageError, EtcdError, LoadingError, unlessDamaged } from '../../../proto/errors.ts';
@@ -35,7 +35,7 @@ import { liveKeyValue } from './live-version.ts';
 import type { Request } from './prefetch-keys.ts';
 import { PrefixUsage } from './prefix-usage.ts';
 import { ReadAhead } from './read-ahead.ts';
-import type { RangeQuery } from './read-point.ts';
+import { keyRange, type RangeQuery } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
 import { etcdRevisionKey, historyKey, subOf } from './revision.ts';
 import type { ReadState } from './sliced-read.ts';
@@ -345,6 +345,26 @@ export class MvccStore {
     this.usage = quotas.length > 0 ? new PrefixUsage(quotas, isDiskBound, this.usage) : undefined;
     // The index has no sizes, so a change is counted from the version that it replaces.
     if (quotas.length > 0) this.ahead.previousIsWanted();
+  }
+
+  /** Whether the first live keys of a range, as far as `isCounted`, use this much of a quota. */
+  holdsBytes(
+    key: Uint8Array,
+    rangeEnd: Uint8Array,
+    bytes: number,
+    isCounted: (key: Uint8Array) => boolean,
+  ): boolean {
+    const range = keyRange(key, rangeEnd);
+    if (range === undefined) return false;
+    return this.#backend.read((txn) => {
+      let [held, keysLeft] = [0, limits.slowGetKeysMax];
+      for (const [found, record] of this.#index.range(txn, range.from, range.to)) {
+        if (held >= bytes || keysLeft-- === 0 || !isCounted(found)) break;
+        const keyValue = liveKeyValue(txn, found, record, this.#currentRevision, 'full');
+        if (keyValue !== undefined) held += keyValue.length + quotaBytesPerKey;
+      }
+      return held >= bytes;
+    });
   }
 
   /** The length of a live key's value. */

@@ -36,7 +36,6 @@ function writeConfigMap(input: PlanInput): Decision {
   const { cluster, observed } = input;
   const declared = declaredQuotas(cluster);
   const name = quotaConfigMapName(cluster);
-  if (declared === undefined) return proceed;
   if (declared.length === 0 && !findObject(observed, 'ConfigMap', name)) return proceed;
   return planObjects(input, [configMapOf(cluster, declared)], 'QuotasApplied');
 }
@@ -85,7 +84,6 @@ export function syncMsOf({ settings }: StepInput): number {
 export const pendingOf = oncePer((input: StepInput): QuotasStatus['pending'] => {
   const { cluster, observed, nowMs } = input;
   const declared = declaredQuotas(cluster);
-  if (declared === undefined) return undefined;
   const wanted = new Map(declared.map((one) => [one.prefix, one]));
   const isWanted = ({ prefix, sizeBytes, mode }: PrefixQuota): boolean => {
     const one = wanted.get(prefix);

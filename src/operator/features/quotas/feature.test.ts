@@ -135,17 +135,24 @@ test('a file is refused for a broken rule, with the field', () => {
   assert.equal(said(sizes('0.5Gi')), '');
 });
 
-test('stored prefixes that are nested are not written, and leave the cluster managed', () => {
-  const parsed = parseEtcdCluster(manifestOf(nested), 'stored');
-  assert.ok(parsed.kind === 'cluster');
-  const { spec, warnings } = parsed.cluster;
-  const plain = clusterOf({}, formed);
-  const cluster = { ...plain, warnings, spec: { ...plain.spec, quotas: spec.quotas ?? [] } };
-  const result = run(cluster, all({}), new Counting().more);
-  assert.match(warned(result), /lies inside.*\nQuotasNotApplied: .*keep their earlier quotas/);
-  assert.ok(!result.actions.some(({ kind }) => kind === 'apply-object'));
-  assert.equal(readyOf(result), 'True');
-});
+for (const [added, expected] of [
+  ['/a/x/', ['/a/', '/b/']],
+  ['/', ['/a/', '/b/']],
+] as const) {
+  test(`a stored quota for ${added} is left out with a warning, and the others are written`, () => {
+    const quotas = [...two, { prefix: added, size: 1 }];
+    const parsed = parseEtcdCluster(manifestOf({ quotas }), 'stored');
+    assert.ok(parsed.kind === 'cluster');
+    const { spec, warnings } = parsed.cluster;
+    const plain = clusterOf({}, formed);
+    const cluster = { ...plain, warnings, spec: { ...plain.spec, quotas: spec.quotas ?? [] } };
+    const result = run(cluster, all({}), new Counting().more);
+    assert.match(warned(result), new RegExp(`lies inside.*no quota for "${added}"\\. All`, 's'));
+    const written = JSON.stringify(result.actions.filter(({ kind }) => kind === 'apply-object'));
+    assert.deepEqual(written.match(/(?<=prefix\\": \\")[^\\]+/g), expected);
+    assert.equal(readyOf(result), 'True');
+  });
+}
 
 test("another's ConfigMap is reported and not written", () => {
   const passes = new Counting();

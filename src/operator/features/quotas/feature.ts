@@ -39,7 +39,7 @@ const report: Reporter = (input, _, soFar) => {
 /** Whether the spec has no quotas, and neither the ConfigMap nor a member is known to have any. */
 function areDropped(input: PlanInput): boolean {
   const { configMap = 'unread' } = input.observed.quotas ?? {};
-  if (declaredQuotas(input.cluster)?.length !== 0 || configMap === 'unread') return false;
+  if (declaredQuotas(input.cluster).length !== 0 || configMap === 'unread') return false;
   const isEmpty = configMap === 'foreign' || hasEmptyFile(input);
   return isEmpty && pendingOf(input) === undefined;
 }

@@ -1,5 +1,5 @@
 /** What the spec declares, and what the members have counted. */
-import { type PrefixQuota, quotaProblems } from '../../../base/reports/prefix-quotas.ts';
+import { type PrefixQuota, usableQuotas } from '../../../base/reports/prefix-quotas.ts';
 import { printableJson } from '../../../base/text/printable.ts';
 import { inBytes, type PrefixUsage } from '../../api/cluster/quotas.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
@@ -11,12 +11,9 @@ export function hasQuotas({ spec, status }: EtcdCluster): boolean {
   return (spec.quotas ?? []).length > 0 || status?.quotas !== undefined;
 }
 
-/** Undefined if they break a rule. The members then keep those that they have. */
-export const declaredQuotas = oncePer(
-  ({ spec }: EtcdCluster): readonly PrefixQuota[] | undefined => {
-    const declared = inBytes(spec.quotas);
-    return quotaProblems(declared).length === 0 ? declared : undefined;
-  },
+/** Those that break a rule are left out, so that a mistake costs no other tenant its quota. */
+export const declaredQuotas = oncePer(({ spec }: EtcdCluster): readonly PrefixQuota[] =>
+  usableQuotas(inBytes(spec.quotas)),
 );
 
 /** A member's answer for one prefix. */
@@ -42,8 +39,8 @@ export const usagesOf = oncePer(({ cluster, observed }: StepInput): readonly Pre
   if (members.length === 0) {
     const last = cluster.status?.quotas?.prefixes ?? [];
     const known = new Map(last.map((one) => [one.prefix, one]));
-    const declared = declaredQuotas(cluster)?.filter(({ prefix }) => known.has(prefix));
-    return declared?.map((one) => ({ ...known.get(one.prefix), ...one })) ?? last;
+    const declared = declaredQuotas(cluster).filter(({ prefix }) => known.has(prefix));
+    return declared.map((one) => ({ ...known.get(one.prefix), ...one }));
   }
   const lists = members.flatMap(({ usages }) => (usages?.length ? [usages] : []));
   const limited = new Set(lists.flat().flatMap((one) => (one.isHistoryLimited ? one.prefix : [])));

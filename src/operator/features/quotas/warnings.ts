@@ -31,9 +31,9 @@ export function quotaWarnings(input: PlanInput): readonly Warning[] {
 
 /** For `kubectl etcd diff`, which can warn of a full prefix only if the status has its usage. */
 export function uncountedNotes(before: EtcdCluster, after: EtcdCluster): readonly string[] {
-  const earlier = new Map(declaredQuotas(before)?.map((one) => [one.prefix, one]));
+  const earlier = new Map(declaredQuotas(before).map((one) => [one.prefix, one]));
   const listed = before.status?.quotas?.prefixes ?? [];
-  const tightened = (declaredQuotas(after) ?? []).filter(({ prefix, sizeBytes, mode }) => {
+  const tightened = declaredQuotas(after).filter(({ prefix, sizeBytes, mode }) => {
     const old = earlier.get(prefix);
     if (mode === 'Warn' || (old?.mode === mode && old.sizeBytes <= sizeBytes)) return false;
     return !listed.some((one) => one.prefix === prefix && one.usedBytes !== undefined);
@@ -93,7 +93,7 @@ function limitedHistory(input: PlanInput): readonly Warning[] {
 
 /** The other half is for history, and for the keys outside the prefixes. */
 function overcommitted(input: PlanInput): readonly Warning[] {
-  const total = (declaredQuotas(input.cluster) ?? []).reduce((sum, one) => sum + one.sizeBytes, 0);
+  const total = declaredQuotas(input.cluster).reduce((sum, one) => sum + one.sizeBytes, 0);
   const quotas = input.state.members.flatMap(({ report }) =>
     report ? report.dbSizeQuota || defaultQuotaBytes : [],
   );
@@ -114,12 +114,16 @@ function undelivered(input: PlanInput): readonly Warning[] {
     .sort(numerically)
     .join(', ');
   const declared = declaredQuotas(cluster);
+  const kept = new Set(declared.map(({ prefix }) => prefix));
+  const leftOut = (cluster.spec.quotas ?? []).filter(({ prefix }) => !kept.has(prefix));
+  const more = leftOut.length > 5 ? ` and ${leftOut.length - 5} more` : '';
   const problems = [
-    declared === undefined && 'spec.quotas breaks a rule, so the members keep their earlier quotas',
+    leftOut.length > 0 &&
+      `spec.quotas breaks a rule, so there is no quota for ${leftOut.slice(0, 5).map(quoted).join(', ')}${more}. All others hold`,
     configMap === 'foreign' &&
       `ConfigMap ${quotaConfigMapName(cluster)} does not belong to this cluster, so spec.quotas cannot be written to it: delete it`,
     lacking !== '' &&
-      declared?.length !== 0 &&
+      declared.length !== 0 &&
       `spec.quotas has no effect on ${lacking}, whose image has no prefix quotas: set a newer spec.version or spec.image`,
   ].filter((one) => one !== false);
   const refusals = members
