@@ -65,7 +65,12 @@ function plainMessage(code: number, details: string): string {
   return statusText(code, details);
 }
 
+/** grpc-js has no code of its own for HTTP/2's ENHANCE_YOUR_CALM. */
+const enhanceYourCalm = 'Bandwidth exhausted or memory limit exceeded';
+
 export function callErrorOf({ code, details }: ServiceError, hint?: string): CallError {
+  // The server has closed the connection for too many pings. Go's client calls that Unavailable.
+  if (details === enhanceYourCalm) return new CallError(status.UNAVAILABLE, details, hint);
   const size = /^Received message larger than max \((\d+) vs (\d+)\)/.exec(details);
   if (size === null) return new CallError(code, details, hint);
   const message = `grpc: received message larger than max (${size[1]} vs. ${size[2]})`;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { configOf } from '../../../test/support/member/parsed-command.ts';
-import { newClusterProblem } from './bootstrap-checks.ts';
+import { newClusterProblem, resolveUrl } from './bootstrap-checks.ts';
 
 const own = 'http://127.0.0.1:29980';
 const bootstrapRows: readonly (readonly [argv: string[], problem: string | undefined])[] = [
@@ -46,4 +46,10 @@ test('advertised URLs match listed ones that resolve to the same address', async
   const config = configOf(['--initial-cluster=default=http://127.0.0.1:2380']);
   const resolve = async (url: string): Promise<string> => url.replace('localhost', '127.0.0.1');
   assert.equal(await newClusterProblem(config, resolve), undefined);
+});
+
+test('URLs that spell one address in two ways resolve to the same', async () => {
+  const urls = ['http://[::ffff:127.0.0.1]:1', 'http://127.0.0.1:1', 'http://[0:0::1]:1'];
+  const resolved = await Promise.all(urls.map(resolveUrl));
+  assert.deepEqual(resolved, ['http://127.0.0.1:1', 'http://127.0.0.1:1', 'http://::1:1']);
 });

@@ -1,6 +1,7 @@
 import { nameLookup } from '../../base/net/name-lookup.ts';
 import { parseSocketUrl } from '../../base/socket-url.ts';
 import { messageOf } from '../../base/text/error-text.ts';
+import { ipBytes, ipText } from '../../base/x509/ip-bytes.ts';
 import type { Config } from './config.ts';
 import { formatInitialCluster } from './urls.ts';
 
@@ -104,6 +105,7 @@ export async function resolveUrl(url: string): Promise<string> {
   if (parseSocketUrl(url) !== undefined) return url;
   const parsed = new URL(url);
   if (parsed.hostname === 'localhost') return url;
-  const [address] = await nameLookup.addresses(parsed.hostname);
-  return `${parsed.protocol}//${address}:${parsed.port}`;
+  const [address = ''] = await nameLookup.addresses(parsed.hostname);
+  // One address has several spellings, such as ::ffff:127.0.0.1 and 127.0.0.1.
+  return `${parsed.protocol}//${ipText(ipBytes(address))}:${parsed.port}`;
 }

@@ -423,7 +423,7 @@ export class LocalCluster implements Platform {
       templateHash: plan.templateHash,
       recovery: plan.recovery,
       command,
-      args: [...leading, 'server', ...flags, ...tls],
+      args: [...leading, 'server', ...browserFlags(plan), ...flags, ...tls],
       first: first && [...leading, ...first],
       env: {
         ...(plan.rootSecret && {
@@ -500,4 +500,9 @@ function observedWorkload({ uid, plan }: LocalWorkload): ObservedWorkload {
     revision: undefined,
     isBeingDeleted: false,
   };
+}
+
+/** Any page in a browser can reach loopback. The manifest's options come later, and win. */
+function browserFlags({ clientUrl }: MemberPlan): readonly string[] {
+  return [`--cors=${new URL(clientUrl).origin}`, '--host-whitelist=localhost,127.0.0.1,::1'];
 }

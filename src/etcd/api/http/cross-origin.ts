@@ -25,7 +25,8 @@ export function crossOriginHeaders(
 
 /**
  * Whether the request comes from a page that is neither allowed nor this member's own. A browser
- * applies no CORS headers to a WebSocket, so the server has to refuse it.
+ * applies no CORS headers to a WebSocket, and sends a plain POST before it looks at them. So the
+ * server has to refuse both.
  */
 export function isForeignOrigin(
   allowedOrigins: readonly string[],

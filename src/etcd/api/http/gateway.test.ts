@@ -331,7 +331,7 @@ test('the rules of access and the answer are the same with and without the frame
   for (const [rules, status, origin] of [
     [{}, 200, '*'],
     [{ allowedOrigins }, 200, 'http://a.example'],
-    [{ allowedOrigins: ['http://b.example'] }, 200, undefined],
+    [{ allowedOrigins: ['http://b.example'] }, 403, undefined],
     [{ allowedHosts: ['etcd.example'] }, 421, undefined],
   ] as const) {
     await withServer({ rpcs, ...rules }, async ({ url }) => {

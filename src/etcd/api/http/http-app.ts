@@ -184,7 +184,8 @@ function refusalOf(
   if (isUser && route?.startsWith('/v3/') === true) {
     return { status: 400, body: `${certificateIsIgnored}\n`, nosniff: true };
   }
-  if (isWebSocketUpgrade(request) && isForeignOrigin(browsers.allowedOrigins, headers)) {
+  const mayWrite = request.method === 'POST' || isWebSocketUpgrade(request);
+  if (mayWrite && isForeignOrigin(browsers.allowedOrigins, headers)) {
     const body = `the origin ${JSON.stringify(headers.origin)} is not allowed by --cors\n`;
     return { status: 403, body, nosniff: true };
   }
