@@ -102,6 +102,9 @@ spec:
                       minLength: 1
                       maxLength: 253
                       pattern: ^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$
+                    generate:
+                      type: boolean
+                      description: If true, the operator creates the Secret with a random password while it is missing.
                   required:
                     - name
                 secretTemplate:

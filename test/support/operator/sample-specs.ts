@@ -178,7 +178,12 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
     { ...declared, permissions: [{ allKeys: true, access: 'Read' }] },
   ],
   EtcdUser: [
-    { ...declared, userName: 'u', roles: ['r'], passwordSecretRef: { ...secret, key: 'k' } },
+    {
+      ...declared,
+      userName: 'u',
+      roles: ['r'],
+      passwordSecretRef: { ...secret, key: 'k', generate: true },
+    },
     { ...declared, secretTemplate: podMetadata },
   ],
 };

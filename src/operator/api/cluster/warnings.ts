@@ -45,10 +45,12 @@ export const warningSections = {
       'The history of a prefix fills the store, so its writes are refused until a compaction.',
     QuotasOvercommitted: 'The sizes add up to more than half of the backend quota.',
     QuotasNotApplied: 'Members have other quotas than the spec, or an image without quotas.',
+    RoleCoversTenants: "An EtcdRole's prefix covers the prefixes of several tenants.",
     QuotaFileRefused: 'A member refuses its quota file, and keeps the last good one.',
   },
   'Clients and security': {
     ClientsAtRisk: 'Connected clients will be cut off. `status.clientsAtRisk` lists them.',
+    EmptyRolePrefix: 'An EtcdRole has an empty prefix, which a rebuild would refuse.',
     UnprotectedService: 'The Service is reachable from outside, and every client may write.',
     DefaultPolicyMissing:
       'Every namespace may write, because the operator cannot create [the default NetworkPolicy](../guides/network-policies.md#the-default).',

@@ -2,7 +2,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import { operatorUser, rootUser } from '../cluster/users.ts';
 import { metadataFields } from '../pod-fields.ts';
 import { clusterColumn, metadataOf, type Resource } from '../resource.ts';
-import { list, object, operatorDefault, secretKeyRef, text, withRules } from '../schema.ts';
+import { flag, list, object, operatorDefault, secretKeyRef, text, withRules } from '../schema.ts';
 import { readSpec } from '../validate.ts';
 import {
   declaredColumns,
@@ -25,16 +25,23 @@ const roles = list(
   64,
 ).meta({ 'x-kubernetes-list-type': 'set' });
 
+const passwordDescription =
+  "Where the user's password is. Without it the user has none and logs in with a client " +
+  "certificate whose common name is the user's.";
+
 const userSpec = withRules(
   object('The user as etcd should have it.', {
     ...declaredFields,
     userName: nameInEtcd,
     roles: operatorDefault(roles, []),
-    passwordSecretRef: secretKeyRef(
-      "Where the user's password is. Without it the user has none and logs in with a client " +
-        "certificate whose common name is the user's.",
-      'password',
-    ).optional(),
+    passwordSecretRef: secretKeyRef(passwordDescription, 'password')
+      .extend({
+        generate: flag(
+          'If true, the operator creates the Secret with a random password while it is missing.',
+        ).exactOptional(),
+      })
+      .describe(passwordDescription)
+      .optional(),
     secretTemplate: object(
       'Metadata for the connection Secret, such as for a tool that copies it to other namespaces.',
       metadataFields(),

@@ -56,6 +56,8 @@ export type SecretSource = {
   readonly key: string;
   /** Whether the operator creates the Secret, with a random password, if it is missing. */
   readonly isOurs: boolean;
+  /** Set if it does so for an EtcdUser. The Secret goes with `owner`, and not with the cluster. */
+  readonly generated?: { readonly owner?: { readonly name: string; readonly uid: string } };
 };
 
 /** One mutation. All are safe to repeat, and none disturbs a member. */

@@ -9,6 +9,8 @@ import { inBytes, type PrefixUsage } from '../../api/cluster/quotas.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { apiVersion, clusterKind } from '../../api/etcd-cluster.ts';
 import { parseEtcdCluster } from '../../api/parse.ts';
+import { readEtcdRole } from '../../api/users/etcd-role.ts';
+import type { ObservedAccess } from '../../core/observed/users.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
 import { isWorthWriting } from '../../kubernetes/status-writer.ts';
 import type { StoreContents } from '../maintenance/observed.ts';
@@ -151,6 +153,30 @@ for (const [added, expected] of [
     const written = JSON.stringify(result.actions.filter(({ kind }) => kind === 'apply-object'));
     assert.deepEqual(written.match(/(?<=prefix\\": \\")[^\\]+/g), expected);
     assert.equal(readyOf(result), 'True');
+  });
+}
+
+for (const [prefixes, reason] of [
+  [['/t/blue/', '/t/blueberry/', '/t/red/'], undefined],
+  [['/t/red/', '/t/red/events/'], undefined],
+  [['/t/red'], undefined],
+  [['/t/blue'], 'RoleCoversTenants'],
+  [['/'], 'RoleCoversTenants'],
+  [['/t/', '/t/blue/', '/t/blueberry/'], 'RoleCoversTenants'],
+  [[''], 'EmptyRolePrefix'],
+] as const) {
+  test(`roles for [${prefixes.join(' ')}] give ${reason ?? 'no warning'}`, () => {
+    const declared = ['/t/blue/', '/t/blueberry/', '/t/red/data/', '/t/red/events/'];
+    const passes = new Counting({ quotas: declared.map((prefix) => ({ prefix, size: '1k' })) });
+    const roles = prefixes.map((prefix, at) => {
+      const spec = { clusterRef: 'main', permissions: [{ prefix, access: 'Read' }] };
+      const stored = { metadata: { namespace: 'db', name: `r${at}`, uid: `r${at}` }, spec };
+      return readEtcdRole(stored);
+    });
+    const access = { roles, users: [], hasAllUsers: true, passwords: new Map(), refusals: [] };
+    passes.more = { ...passes.more, access: access as unknown as ObservedAccess };
+    const reasons = passes.after(0).status.warningDetails?.map((one) => one.reason);
+    assert.deepEqual(reasons, reason && [reason]);
   });
 }
 

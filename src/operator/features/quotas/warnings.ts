@@ -16,6 +16,7 @@ import { growing, lookingAtKeys } from '../maintenance/explain-alarm.ts';
 import { pendingOf, syncMsOf } from './delivery.ts';
 import { compactionOf } from './history.ts';
 import { declaredQuotas, quoted, usagesOf, usedShareOf } from './usage.ts';
+import { wideRoles } from './wide-roles.ts';
 
 /** One warning covers all prefixes in a state, and names this many. */
 const namedMax = 5;
@@ -26,6 +27,7 @@ export function quotaWarnings(input: PlanInput): readonly Warning[] {
     ...limitedHistory(input),
     ...overcommitted(input),
     ...undelivered(input),
+    ...wideRoles(input),
   ];
 }
 
@@ -116,10 +118,10 @@ function undelivered(input: PlanInput): readonly Warning[] {
   const declared = declaredQuotas(cluster);
   const kept = new Set(declared.map(({ prefix }) => prefix));
   const leftOut = (cluster.spec.quotas ?? []).filter(({ prefix }) => !kept.has(prefix));
-  const more = leftOut.length > 5 ? ` and ${leftOut.length - 5} more` : '';
+  const more = leftOut.length > namedMax ? ` and ${leftOut.length - namedMax} more` : '';
   const problems = [
     leftOut.length > 0 &&
-      `spec.quotas breaks a rule, so there is no quota for ${leftOut.slice(0, 5).map(quoted).join(', ')}${more}. All others hold`,
+      `spec.quotas breaks a rule, so there is no quota for ${leftOut.slice(0, namedMax).map(quoted).join(', ')}${more}. All others hold`,
     configMap === 'foreign' &&
       `ConfigMap ${quotaConfigMapName(cluster)} does not belong to this cluster, so spec.quotas cannot be written to it: delete it`,
     lacking !== '' &&

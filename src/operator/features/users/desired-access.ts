@@ -70,13 +70,23 @@ export function desiredAccess(
       ...countingUsers.map((by) => ({
         name: by.userName,
         roles: by.roles,
-        secret: by.passwordSecretRef && { ...by.passwordSecretRef, isOurs: false },
+        secret: passwordSourceOf(by),
         mayHaveOldPassword: mayHaveOldPassword(cluster, by),
         by,
       })),
     ],
     idle,
   };
+}
+
+/** A later user of the same name must not inherit a generated password, unless this one stays. */
+function passwordSourceOf(user: EtcdUser): SecretSource | undefined {
+  if (user.passwordSecretRef === undefined) return undefined;
+  const { generate, ...secret } = user.passwordSecretRef;
+  if (generate !== true) return { ...secret, isOurs: false };
+  const { name, uid } = user.metadata;
+  const generated = user.reclaimPolicy === 'Retain' ? {} : { owner: { name, uid } };
+  return { ...secret, isOurs: true, generated };
 }
 
 /** The operator's own user, and root for administrators. */

@@ -39,9 +39,23 @@ const report: Reporter = (input, _, soFar) => {
       verdict && { type: 'AuthReady', ...verdict },
       isOnlyFault ? { ...verdict, type: 'Degraded', status: 'True' } : undefined,
     ],
-    warnings: isLoginRefused ? warn('OperatorRefused', lockOutWarning) : lostRootPassword(input),
+    warnings: [
+      ...(isLoginRefused ? warn('OperatorRefused', lockOutWarning) : lostRootPassword(input)),
+      ...emptyPrefixes(input),
+    ],
   };
 };
+
+/** The API server keeps such a role where it is stored, and refuses it at any other site. */
+function emptyPrefixes({ observed }: PlanInput): readonly Warning[] {
+  const names = (observed.access?.roles ?? [])
+    .filter(({ permissions }) => permissions.some(({ prefix }) => prefix === ''))
+    .map(({ metadata }) => metadata.name)
+    .sort();
+  if (names.length === 0) return [];
+  const what = `EtcdRole ${names.slice(0, 5).join(', ')} has an empty prefix, which opens every key`;
+  return warn('EmptyRolePrefix', `${what}. A rebuild would refuse it: write allKeys: true`);
+}
 
 /** Without `spec.auth` the operator sets no password, so only a person can mend root's. */
 function lostRootPassword({ cluster, observed, settings }: PlanInput): readonly Warning[] {

@@ -1,6 +1,7 @@
 import type { V1Secret } from '@kubernetes/client-node';
 import type { Random } from '../../../base/random.ts';
-import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { apiVersion, type EtcdCluster } from '../../api/etcd-cluster.ts';
+import { userKind } from '../../api/users/etcd-user.ts';
 import type { SecretSource } from '../../core/observed/users.ts';
 import { clusterLabels } from '../../resources/labels.ts';
 import { pruneProtection } from '../../resources/prune-protection.ts';
@@ -9,7 +10,7 @@ const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789'
 /** This length gives 190 bits of entropy. */
 const passwordLength = 32;
 
-/** A Secret with a random password. access-reconciler.ts sets its owner later. */
+/** A Secret with a random password. access-reconciler.ts sets the owner of a built-in user's. */
 export function passwordSecret(
   cluster: EtcdCluster,
   { user, secret }: { readonly user: string; readonly secret: SecretSource },
@@ -21,6 +22,7 @@ export function passwordSecret(
     key,
     Buffer.from(text).toString('base64'),
   ]);
+  const owner = secret.generated?.owner;
   return {
     apiVersion: 'v1',
     kind: 'Secret',
@@ -29,6 +31,7 @@ export function passwordSecret(
       name: secret.name,
       labels: clusterLabels(cluster),
       annotations: pruneProtection(),
+      ...(owner && { ownerReferences: [{ apiVersion, kind: userKind, ...owner }] }),
     },
     type: 'kubernetes.io/basic-auth',
     data: Object.fromEntries(encoded) as Record<string, string>,

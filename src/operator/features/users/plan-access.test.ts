@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
+import { systemRandom } from '../../../base/random.ts';
 import { readEtcdRole } from '../../api/users/etcd-role.ts';
 import { readEtcdUser } from '../../api/users/etcd-user.ts';
 import {
@@ -13,6 +14,7 @@ import {
 import { authCondition } from './auth-ready.ts';
 import { canRemoveFinalizer, declaredStatus } from './declared-status.ts';
 import { describeChange } from './describe-change.ts';
+import { passwordSecret } from './password-secret.ts';
 import { planAccess } from './plan-access.ts';
 
 const on = clusterOf({ auth: { enabled: true } });
@@ -369,6 +371,25 @@ for (const [state, reason, words] of secretProblems) {
     assert.match(condition?.message ?? '', words);
   });
 }
+
+test('a generated password is made only while its Secret is missing, and goes with its user', () => {
+  const passwordSecretRef = { name: 'app-login', generate: true };
+  const changeFor = (state: PasswordState, more: object = {}) => {
+    const users = [user('app', { passwordSecretRef, ...more })];
+    return planAccess(untold, accessOf({ users, passwords: { [appId]: state } })).change;
+  };
+  const ownersOf = (more?: object) => {
+    const change = changeFor({ kind: 'missing' }, more);
+    assert.ok(change?.do === 'make-secret');
+    const { metadata, data = {} } = passwordSecret(untold, change, systemRandom);
+    assert.deepEqual([metadata?.name, atob(data['password'] ?? '').length], ['app-login', 32]);
+    return metadata?.ownerReferences?.map(({ kind, uid }) => `${kind} ${uid}`);
+  };
+  assert.deepEqual(ownersOf(), ['EtcdUser uid-app']);
+  assert.equal(ownersOf({ reclaimPolicy: 'Retain' }), undefined);
+  const unread = { kind: 'unusable', reason: 'NotPermitted', message: '' } as const;
+  for (const state of [current, unread]) assert.notEqual(changeFor(state)?.do, 'make-secret');
+});
 
 const logins: readonly [string, recorded: string | undefined, Found | false, expected?: string][] =
   [

@@ -181,7 +181,8 @@ export class AccessObserver {
       const { name = '', uid = '', labels, ownerReferences = [] } = metadata;
       const isMade = labels?.['app.kubernetes.io/managed-by'] === fieldManager;
       const owners = ownerReferences.map((owner) => owner.uid);
-      if (source.isOurs && isMade) this.#made.set(name, { name, uid, owners, metadata });
+      if (source.isOurs && !source.generated && isMade)
+        this.#made.set(name, { name, uid, owners, metadata });
       return [id, passwordText(source, found.data)];
     } catch (error) {
       if (error instanceof InvalidNameError) {
