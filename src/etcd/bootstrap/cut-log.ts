@@ -5,9 +5,11 @@ import type { LogHole } from '../../base/reports/exit-reason.ts';
 import { causesOf } from '../../base/text/error-text.ts';
 import type { Applied } from '../state/apply/applied-index.ts';
 import { DbRefusal } from '../storage/data-dir/refusal.ts';
+import type { Disk } from '../storage/file-system/disk.ts';
 import { nodeDisk } from '../storage/file-system/node-disk.ts';
 import { WalCorruptError } from '../storage/wal/replay.ts';
 import { segmentsAmong } from '../storage/wal/segment.ts';
+import { Wal } from '../storage/wal/wal.ts';
 import { readTail } from './conversion/replay-log.ts';
 
 /**
@@ -40,10 +42,19 @@ export async function cutLog(wal: string, applied: Applied): Promise<string | un
 }
 
 /** Adds to the error of a start what `cutLog` would keep, which the operator lists as a copy. */
-export function withLogHole(error: unknown, applied: Applied, revision: number): unknown {
-  const { lastGood } = causesOf(error).find((one) => one instanceof WalCorruptError) ?? {};
-  if (lastGood === undefined) return error;
-  const { term, index } = lastGood.index > applied.index ? lastGood : applied;
+export async function withLogHole(
+  error: unknown,
+  { wal, disk }: { readonly wal: string; readonly disk: Disk },
+  applied: Applied,
+  revision: number,
+): Promise<unknown> {
+  const hole = causesOf(error).find((one) => one instanceof WalCorruptError);
+  if (hole === undefined) return error;
+  // A start may meet the hole while it reads only the markers, and has then seen no entry.
+  const again = await Wal.read(wal, applied, disk).catch((second: unknown) => second);
+  // A hole in a segment before the applied index leaves no entry that the store lacks.
+  const isReached = again instanceof WalCorruptError && again.path === hole.path;
+  const { term, index } = (isReached && again.lastGood) || applied;
   const logHole: LogHole = { term, index, appliedIndex: applied.index, revision };
   return Object.assign(error as Error, { logHole });
 }

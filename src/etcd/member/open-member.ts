@@ -106,8 +106,9 @@ export async function openMember(
     revision: state.current.store.currentRevision,
     random: environment.random,
   });
-  const booted = await boot({ ...bootOptions, state: state.position() }).catch((error) => {
-    throw withLogHole(error, state.position(), state.current.store.currentRevision);
+  const booted = await boot({ ...bootOptions, state: state.position() }).catch(async (error) => {
+    const { currentRevision } = state.current.store;
+    throw await withLogHole(error, { wal: dir.wal, disk }, state.position(), currentRevision);
   });
   await requireOwnData(config, booted, membersOf(state, booted), security.dialer, clock);
   state.identify(booted.memberId);
