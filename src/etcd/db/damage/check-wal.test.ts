@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { inspect } from 'node:util';
 import { testSeed } from '../../../../test/support/seed.ts';
 import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { silentLog } from '../../../base/log.ts';
 import { seededRandom } from '../../../base/random.ts';
 import type { Entry } from '../../../proto/generated/raftpb.ts';
+import { WalCorruptError } from '../../storage/wal/replay.ts';
 import { Wal } from '../../storage/wal/wal.ts';
 import { checkAppliedAgainstWal, checkWal, type WalStats } from './check-wal.ts';
 import { Findings } from './findings.ts';
@@ -161,3 +163,36 @@ for (const [what, appliedIndex, figures, kind] of positions) {
     assert.equal([...findings.counts.keys()].join(), kind);
   });
 }
+
+test('each flipped bit of a log is refused by a start and found by the check, or changes nothing', async () => {
+  const disk = new MemoryDisk();
+  await disk.makeDir('/member');
+  const wal = await Wal.create(dir, metadata, disk, { segmentBytes: 4_096 });
+  // The last entry of each kind is the hardest: nothing after it shows that it is gone.
+  const entries = [
+    { type: 0, term: 2, index: 1, data: Buffer.from('a put') },
+    { type: 0, term: 2, index: 2, data: Buffer.alloc(0) },
+    { type: 1, term: 2, index: 3, data: Buffer.from('a new member') },
+  ];
+  const path = `${dir}/0000000000000000-0000000000000000.wal`;
+  const read = async () => {
+    const { hardState, entries: found } = await Wal.read(dir, { index: 0, term: 0 }, disk);
+    return inspect({ hardState, found }, { depth: 4 });
+  };
+  for (const [commit, one] of entries.entries()) {
+    await wal.append([one], { term: 2, vote: commit === 1 ? 0n : 7n, commit }, true);
+    const intact = await read();
+    const bytes = disk.contents(path);
+    const end = bytes.findLastIndex((byte) => byte !== 0) + 1;
+    for (let bit = 0; bit < 8 * end; bit += 1) {
+      const flip = () => bytes.set([(bytes[bit >> 3] ?? 0) ^ (1 << (bit & 7))], bit >> 3);
+      flip();
+      const result = await read().catch((error: unknown) => error);
+      const where = `${commit + 1} entries, byte ${bit >> 3}, bit ${bit & 7}`;
+      if (!(result instanceof WalCorruptError)) assert.equal(result, intact, where);
+      assert.equal((await check(disk)).findings.isDamaged, result !== intact, where);
+      flip();
+    }
+  }
+  await wal.close();
+});

@@ -1,10 +1,9 @@
 import { decodeMetadata } from '../../../proto/generated/etcdserverpb.ts';
-import { decodeEntry, decodeHardState } from '../../../proto/generated/raftpb.ts';
 import { decodeSnapshot } from '../../../proto/generated/walpb.ts';
 import { formatId } from '../../../proto/ids.ts';
 import type { Disk } from '../../storage/file-system/disk.ts';
 import { inspectTail } from '../../storage/wal/lost-records.ts';
-import { RecordType } from '../../storage/wal/record.ts';
+import { entryOfRecord, RecordType, stateOfRecord } from '../../storage/wal/record.ts';
 import { type Segment, segmentsAmong } from '../../storage/wal/segment.ts';
 import { SegmentReader } from '../../storage/wal/segment-reader.ts';
 import type { FindingLocation, Findings } from './findings.ts';
@@ -37,7 +36,11 @@ export async function checkWal(dir: string, disk: Disk, findings: Findings): Pro
     }
     crc = await readSegment(file, disk, segment === segments.at(-1), crc, log, findings);
   }
-  return log.figures(segments);
+  const figures = log.figures(segments);
+  if (figures.memberId === '' && !findings.isDamaged) {
+    findings.damage('wal', { file: dir }, 'no metadata record: the log has lost its header');
+  }
+  return figures;
 }
 
 /** Returns the checksum that the next segment must continue, or 0 if any is acceptable. */
@@ -61,7 +64,7 @@ async function readSegment(
       else if (step.kind === 'record') log.record(step.type, step.data, path, offset);
       else if (step.kind !== 'corrupt' && isLast) {
         const torn = step.kind === 'torn' ? step.reason : undefined;
-        const { loss } = await inspectTail(file, offset, fileBytes);
+        const { loss } = await inspectTail(file, reader, fileBytes);
         describeEnd(`at offset ${offset}: `, { file: path }, torn, loss, findings);
         return reader.crc;
       } else if (step.kind === 'end') return reader.crc;
@@ -144,9 +147,9 @@ class WalCheck {
   #read(type: number, data: Uint8Array): string | undefined {
     switch (type) {
       case RecordType.entry:
-        return this.#entry(decodeEntry(data).index);
+        return this.#entry(entryOfRecord(data).index);
       case RecordType.state:
-        this.#commit = decodeHardState(data).commit;
+        this.#commit = stateOfRecord(data).commit;
         if (this.#commit >= this.#lastIndex) this.#beforeSnapshot = undefined;
         return undefined;
       case RecordType.metadata:

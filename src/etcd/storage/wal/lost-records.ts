@@ -1,7 +1,8 @@
 import { crc32c } from '@node-rs/crc32';
 import { decodeRecord } from '../../../proto/generated/walpb.ts';
+import { Reader } from '../../../proto/wire.ts';
 import type { DiskFile } from '../file-system/disk.ts';
-import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
+import { DATA_TAG, LENGTH_FIELD_BYTES, padField, RecordType, SECTOR_BYTES } from './record.ts';
 import { readSyncedMark } from './synced-mark.ts';
 
 /** The contents of a segment after its last good record. */
@@ -21,7 +22,7 @@ const STEP_BYTES = 512 * 1024;
  */
 export async function inspectTail(
   file: DiskFile,
-  offset: number,
+  { offset, crc }: { readonly offset: number; readonly crc: number },
   fileBytes: number,
 ): Promise<TailInspection> {
   const stepBytes = Math.min(STEP_BYTES, fileBytes - offset);
@@ -32,9 +33,32 @@ export async function inspectTail(
     if (part.subarray(0, count).equals(zeros.subarray(0, count))) continue;
     const rest = Buffer.alloc(fileBytes - at);
     await file.read(rest, at);
+    if (at === offset && hasWrongLength(rest, offset, crc)) {
+      return { isEmpty: false, loss: 'the record there is whole, and its length is damaged' };
+    }
     return { isEmpty: false, loss: findLoss(rest, at, offset) };
   }
   return { isEmpty: true, loss: undefined };
+}
+
+/**
+ * A length field has no checksum, and with a flipped bit the last write looks torn. But a record's
+ * own fields also say where it ends, and its CRC then shows that it was written whole.
+ */
+function hasWrongLength(bytes: Buffer, offset: number, crcBefore: number): boolean {
+  const body = bytes.subarray(LENGTH_FIELD_BYTES);
+  const reader = new Reader(body);
+  try {
+    for (let tag = 0; tag !== DATA_TAG; reader.skip(tag)) tag = reader.tag();
+    const { data, crc } = decodeRecord(body.subarray(0, reader.pos));
+    if (crc32c(data, crcBefore) !== crc) return false;
+  } catch {
+    return false;
+  }
+  const [low, high] = [bytes.readUInt32LE(0), bytes.readUInt32LE(4)];
+  // A crash can lose the sector that ends with the length field, and keep the next one.
+  if (low === 0 && high === 0) return (offset + LENGTH_FIELD_BYTES) % SECTOR_BYTES !== 0;
+  return low !== reader.pos || high !== padField(-low & 7);
 }
 
 /** Searches `bytes`, read at `bytesAt`, for proof of a sync beyond the last good offset `end`. */

@@ -2,10 +2,14 @@ import { assert } from '../../../base/assert.ts';
 import { entryBytes, writeEntryAt } from '../../../proto/entry-bytes.ts';
 import { varintBytes, writeVarint } from '../../../proto/fields.ts';
 import {
+  decodeEntry,
+  decodeHardState,
   type Entry,
   encodeHardState,
+  type HardState,
   type HardStateInit,
 } from '../../../proto/generated/raftpb.ts';
+import { Reader } from '../../../proto/wire.ts';
 import { recordCrc } from './record-crc.ts';
 import { SYNCED_MARK_BYTES, writeSyncedMark } from './synced-mark.ts';
 
@@ -30,7 +34,9 @@ import { SYNCED_MARK_BYTES, writeSyncedMark } from './synced-mark.ts';
 export const RecordType = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const;
 
 export const LENGTH_FIELD_BYTES = 8;
-const DATA_TAG = 0x1a;
+/** The unit in which a disk keeps or loses a write. */
+export const SECTOR_BYTES = 512;
+export const DATA_TAG = 0x1a;
 /** The bytes before a record's data size: length field, two tagged values and the data tag. */
 const FIXED_BYTES = LENGTH_FIELD_BYTES + 2 + 1 + 5 + 1;
 const FIRST_BUFFER_BYTES = 64 * 1024;
@@ -40,6 +46,29 @@ const KEPT_BUFFER_BYTES = 4 * 1024 * 1024;
 /** The upper half of the length field of a record with `pad` bytes of padding. */
 export function padField(pad: number): number {
   return pad === 0 ? 0 : (0x80 | pad) * 0x1_00_00_00;
+}
+
+/**
+ * A record's type has no checksum, and one bit turns a hard state into an entry. Its term would
+ * then be the type of a configuration change, which always has data.
+ */
+export function entryOfRecord(data: Uint8Array): Entry {
+  const entry = decodeEntry(data);
+  if (entry.type !== 0 && entry.data.length === 0) throw new Error('the entry is a hard state');
+  return entry;
+}
+
+/** An entry that is taken for a hard state has a vote without a term, or a fourth field. */
+export function stateOfRecord(data: Uint8Array): HardState {
+  const state = decodeHardState(data);
+  let isEntry = state.term === 0 && state.vote !== 0n;
+  for (const reader = new Reader(data); reader.pos < reader.end; ) {
+    const tag = reader.tag();
+    isEntry ||= tag >>> 3 === 4;
+    reader.skip(tag);
+  }
+  if (isEntry) throw new Error('the hard state is an entry');
+  return state;
 }
 
 /**

@@ -1,15 +1,10 @@
 import { equalBytes } from '../../../base/bytes.ts';
 import type { HasExitReason } from '../../../base/reports/exit-reason.ts';
-import {
-  decodeEntry,
-  decodeHardState,
-  type Entry,
-  type HardState,
-} from '../../../proto/generated/raftpb.ts';
+import type { Entry, HardState } from '../../../proto/generated/raftpb.ts';
 import { decodeSnapshot, type Snapshot as WalSnapshot } from '../../../proto/generated/walpb.ts';
 import type { Disk } from '../file-system/disk.ts';
 import { inspectTail } from './lost-records.ts';
-import { RecordType } from './record.ts';
+import { entryOfRecord, RecordType, stateOfRecord } from './record.ts';
 import type { Segment } from './segment.ts';
 import { type Chunk, SegmentReader } from './segment-reader.ts';
 
@@ -134,7 +129,7 @@ export async function replaySegments(
       const torn = await readSegment(reader, path, isLast, replay, isLast ? sink : undefined);
       ({ crc, offset } = reader);
       if (!isLast || purpose === 'markers') continue;
-      const { isEmpty, loss } = await inspectTail(file, offset, fileBytes);
+      const { isEmpty, loss } = await inspectTail(file, reader, fileBytes);
       if (loss !== undefined && purpose !== 'lossy') throw new WalLossError(path, offset, loss);
       const filledBytes = reader.endsOwn || purpose === 'lossy' ? fileBytes : 0;
       end = { torn, isEmptyBehind: isEmpty, filledBytes };
@@ -220,10 +215,10 @@ class Replay {
   record(type: number, data: Uint8Array, path: string, offset: number): void {
     switch (type) {
       case RecordType.entry:
-        this.#entry(decode(decodeEntry, data, path, offset), path, offset);
+        this.#entry(decode(entryOfRecord, data, path, offset), path, offset);
         break;
       case RecordType.state:
-        this.#hardState = decode(decodeHardState, data, path, offset);
+        this.#hardState = decode(stateOfRecord, data, path, offset);
         break;
       case RecordType.metadata:
         if (this.#metadata !== undefined && !equalBytes(this.#metadata, data)) {

@@ -3,12 +3,10 @@ import { decodeRecord } from '../../../proto/generated/walpb.ts';
 import type { DiskFile } from '../file-system/disk.ts';
 import { ChunkReader } from './chunk-reader.ts';
 import { CrcChainVerifier } from './crc-chain-verifier.ts';
-import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
+import { LENGTH_FIELD_BYTES, padField, RecordType, SECTOR_BYTES } from './record.ts';
 import { recordCrc } from './record-crc.ts';
 import { readSyncedMark } from './synced-mark.ts';
 
-/** The unit in which a disk keeps or loses a write. */
-const SECTOR_BYTES = 512;
 /** A tag and a varint of 49 bits. */
 const FIELD_BYTES_MAX = 8;
 
@@ -154,7 +152,8 @@ export class SegmentReader {
       const size = this.#field(0x1a);
       const dataAt = this.#cursor;
       if (crc !== crc >>> 0 || size < 0 || dataAt + size !== recordEnd) break;
-      this.#field(0x08); // The entry's type is optional.
+      // The entry's type is optional. Any but the usual one needs the check of `entryOfRecord`.
+      if (this.#field(0x08) > 0) break;
       const entryIndex = this.#field(0x10) < 0 ? -1 : this.#field(0x18);
       if (entryIndex < 0 || entryIndex >= index || this.#cursor > recordEnd) break;
       if (checked === 'together') this.#chain.add(dataAt, recordEnd, crc);
@@ -205,8 +204,10 @@ export class SegmentReader {
     const low = this.#buffer.readUInt32LE(at);
     const high = this.#buffer.readUInt32LE(at + 4);
     if (low === 0 && high === 0) return end;
-    const recordBytes = (high & 0x00ff_ffff) * 2 ** 32 + low;
-    const pad = high >= 0x8000_0000 ? (high >>> 24) & 7 : 0;
+    const recordBytes = low;
+    const pad = -recordBytes & 7;
+    // Going on from a wrong offset would hide the records that follow from `inspectTail`.
+    if (high !== padField(pad)) return torn('the length and the padding of a record disagree');
     const total = LENGTH_FIELD_BYTES + recordBytes + pad;
     if (total > left) return torn(`a record of ${recordBytes} bytes does not fit into the file`);
     if (this.#buffer.length - at < total) return more(total);
