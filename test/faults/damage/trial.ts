@@ -94,7 +94,7 @@ export class Trial {
     // `db check` needs a stopped member, so a running one gets the same damage a second time.
     let done = this.#damage();
     const { dataDir } = this.#member.config;
-    const report = this.#isOurs ? await checkDir(dataDir, '') : undefined;
+    let report = this.#isOurs ? await checkDir(dataDir, '') : undefined;
     if (isRunning) await this.#filled.reset(this.#isOurs ? [walkFlag] : []);
     const { cluster } = this.#filled;
     await Promise.all([this.#start(), ...this.#others.map((other) => cluster.restart(other))]);
@@ -126,6 +126,11 @@ export class Trial {
     }
     await this.#hasEnded();
     const spread = (await Promise.all(this.#others.map((one) => this.#spreadTo(one)))).flat();
+    // The log has grown since the first check, so the same seed has hit another of its bits.
+    if (report !== undefined && isRunning && kind?.hits === 'log') {
+      await this.#member.kill('SIGKILL');
+      report = await checkDir(dataDir, '');
+    }
     const isFoundOffline = report?.findings.isDamaged;
     const [finding, exits] = [this.#finding, this.#exits];
     return { damage: done, isFoundOffline, beforeWalk, afterWalk, finding, exits, spread };
