@@ -1,4 +1,5 @@
 /** What `etcd-ts top` and a member's page show. proto/etcdtspb/top.proto explains the fields. */
+import type { PrefixUse } from '../reports/fullness.ts';
 
 const measures = ['requests', 'writes', 'errors', 'bytesIn', 'bytesOut', 'micros'] as const;
 
@@ -46,7 +47,12 @@ export type Space = {
 };
 
 export type TopAnswer =
-  | { readonly kind: 'top'; readonly traffic: MemberTraffic; readonly space: Space }
+  | {
+      readonly kind: 'top';
+      readonly traffic: MemberTraffic;
+      readonly space: Space;
+      readonly quotas: readonly PrefixUse[];
+    }
   | { readonly kind: 'refused'; readonly reason: string };
 
 /** The traffic of several members, largest rows first. */

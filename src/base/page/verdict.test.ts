@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ShownMember } from './member-page-data.ts';
+import type { ShownMember, Trouble } from './member-page-data.ts';
 import { verdictOf } from './verdict.ts';
 
 /** `m1` serves the page; `!` marks an unreachable member, `*` the leader, `+` a learner. */
-function told(members: string, refusesWrites = false): string {
+function told(members: string, refusesWrites = false, troubles: Trouble[] = []): string {
   const shown = members.split(' ').map((text): ShownMember => {
     const name = text.replaceAll(/\W/g, '');
     return {
@@ -18,7 +18,7 @@ function told(members: string, refusesWrites = false): string {
       peerUrls: [],
     };
   });
-  const { tone, title, detail } = verdictOf({ members: shown, refusesWrites });
+  const { tone, title, detail } = verdictOf({ members: shown, refusesWrites, troubles });
   return `${tone}: ${title}. ${detail}`;
 }
 
@@ -60,4 +60,18 @@ test('the verdict summarizes the cluster in a sentence', () => {
     told('m1*', true),
     'broken: Writes are refused. An alarm is active; this member leads.',
   );
+});
+
+test('the headline is the worst warning, and keeps the state of the cluster below it', () => {
+  const trouble = (tone: Trouble['tone'], title: string) => ({
+    tone,
+    title,
+    text: '',
+    commands: [],
+  });
+  const [full, damaged] = [trouble('look', 'Nearly full'), trouble('broken', 'Damaged store')];
+  assert.equal(told('m1*', false, [full]), 'look: Nearly full. Serving. This is the only member.');
+  assert.match(told('m1* m2 m3!', false, [full]), /^look: m3 does not answer/);
+  assert.match(told('m1* m2 m3!', false, [full, damaged]), /^broken: Damaged store. m3 does not/);
+  assert.match(told('m1 m2! m3!', false, [damaged]), /^broken: No leader/);
 });

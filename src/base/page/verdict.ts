@@ -6,11 +6,18 @@ export type Tone = 'well' | 'look' | 'broken';
 
 export type Verdict = { readonly tone: Tone; readonly title: string; readonly detail: string };
 
-/** Summarizes the cluster in one sentence, from one member's point of view. */
-export function verdictOf({
-  members,
-  refusesWrites,
-}: Pick<MemberPageData, 'members' | 'refusesWrites'>): Verdict {
+type Seen = Pick<MemberPageData, 'members' | 'refusesWrites' | 'troubles'>;
+
+/** The worst that one member sees. Among equals, the state of the cluster comes first. */
+export function verdictOf(seen: Seen): Verdict {
+  const ofCluster = clusterVerdict(seen);
+  const detail = `${ofCluster.title}. ${ofCluster.detail}`;
+  const all = [ofCluster, ...seen.troubles.map(({ tone, title }) => ({ tone, title, detail }))];
+  const first = (tone: Tone) => all.find((one) => one.tone === tone);
+  return first('broken') ?? first('look') ?? ofCluster;
+}
+
+function clusterVerdict({ members, refusesWrites }: Seen): Verdict {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const heard = voters.filter(answers);
   const quorum = Math.floor(voters.length / 2) + 1;

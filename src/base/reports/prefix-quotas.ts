@@ -18,9 +18,6 @@ export const quotaPrefixBytesMax = 256;
 /** A live key counts with its stored KeyValue and this much more, so that tiny keys are not free. */
 export const quotaBytesPerKey = 64;
 
-/** From this share of its size on, a prefix is nearly full. */
-export const nearlyFullShare = 0.8;
-
 /** When a member refuses writes to a prefix for its history. Shares are of the backend quota. */
 export const historyLimit = {
   /** With fewer declared prefixes, there is no neighbor to protect. */

@@ -1,4 +1,5 @@
 /** The cluster state that `etcd-ts status` collects, and its diagnosis. This file does no I/O. */
+import { type Finding, nearlyFullShare, storeWarnings } from '../../base/reports/fullness.ts';
 import { damagedMessage } from '../../proto/errors.ts';
 import type { StatusResponse } from '../../proto/generated/etcdserverpb.ts';
 import type { ReplicaRecord } from '../../proto/generated/replicapb.ts';
@@ -17,9 +18,6 @@ export type MemberView = {
   readonly error: string;
   readonly alarms: readonly string[];
 };
-
-/** `next` is what to do about it. */
-export type Finding = { readonly what: string; readonly next: string };
 
 export type ClusterView = {
   readonly clusterId: bigint;
@@ -40,7 +38,6 @@ function unlessManagedByUp({ isManaged }: ClusterView, advice: string): string {
 
 /** A lag up to this many entries is normal replication delay, not a problem. */
 const behindMax = 5_000;
-const nearlyFull = 0.8;
 const unusedBytesWorthwhile = 100 * 1024 * 1024;
 
 export function leaderOf({ members }: ClusterView): MemberView | undefined {
@@ -106,7 +103,7 @@ function noSpace(members: readonly MemberView[]): Finding {
   const alarmed = members.filter(({ alarms }) => alarms.includes('NOSPACE'));
   const names = alarmed.map(nameOf);
   const isWithinQuota = ({ status }: MemberView): boolean =>
-    status !== undefined && status.dbSize < status.dbSizeQuota * nearlyFull;
+    status !== undefined && status.dbSize < status.dbSizeQuota * nearlyFullShare;
   if (alarmed.every(isWithinQuota)) {
     return {
       what: `${names.join(', ')} has raised NOSPACE well below its quota: writes are refused`,
@@ -187,7 +184,7 @@ function memberNotes(view: ClusterView, member: MemberView): Finding[] {
   const { id, status, isLearner, alarms } = member;
   const notes: Finding[] = [];
   if (status === undefined) return notes;
-  const { dbSize, dbSizeInUse, dbSizeQuota } = status;
+  const { dbSize, dbSizeInUse } = status;
   const name = nameOf(member);
   if (isLearner) {
     const next = `when it has caught up: "etcd-ts ctl member promote ${formatId(id)}"`;
@@ -196,14 +193,7 @@ function memberNotes(view: ClusterView, member: MemberView): Finding[] {
       next: unlessManagedByUp(view, next),
     });
   }
-  if (dbSizeQuota > 0 && dbSize > dbSizeQuota * nearlyFull && !alarms.includes('NOSPACE')) {
-    const percent = Math.round((dbSize * 100) / dbSizeQuota);
-    const next =
-      dbSizeInUse > dbSizeQuota * nearlyFull
-        ? 'compact and defragment it, or raise --quota-backend-bytes'
-        : 'that includes free pages, which only Go etcd counts; "etcd-ts ctl defrag" returns them';
-    notes.push({ what: `the database of ${name} is at ${percent}% of its quota`, next });
-  }
+  if (!alarms.includes('NOSPACE')) notes.push(...storeWarnings(name, status));
   if (dbSize - dbSizeInUse > Math.max(unusedBytesWorthwhile, dbSize / 2)) {
     const next = '"etcd-ts ctl defrag", one member after the other';
     notes.push({ what: `most of the database file of ${name} is unused`, next });

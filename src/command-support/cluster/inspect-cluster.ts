@@ -1,3 +1,4 @@
+import type { PrefixUse } from '../../base/reports/fullness.ts';
 import { bytesOf } from '../../base/text/go-text.ts';
 import { CallError, hasEtcdError, isReplicaRefusal } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
@@ -60,6 +61,20 @@ export async function inspectCluster(
   const members = list.map((member, i) => viewOf(member, probes[i] as Probe));
   const replica = [...given, ...probes].find((probe) => probe.replica)?.replica;
   return { clusterId: first.status.header?.clusterId ?? 0n, members, ...(replica && { replica }) };
+}
+
+/** The prefix quotas that the user may read. Go etcd has none, and refuses the call. */
+export async function inspectQuotas(
+  session: Dialer,
+  { members }: ClusterView,
+): Promise<readonly PrefixUse[]> {
+  const member = members.find(({ status, error }) => status !== undefined && error === '');
+  const connection = member && (await session.connect([member.endpoint]).catch(() => undefined));
+  if (connection === undefined) return [];
+  const asking = connection.call(methods.Top.Quotas, {}, Date.now() + answerMs);
+  const answer = await asking.catch(() => undefined);
+  connection.close();
+  return answer?.quotas ?? [];
 }
 
 async function probeMember(

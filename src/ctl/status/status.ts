@@ -1,5 +1,6 @@
 /** `etcd-ts status`: a one-screen summary of a cluster's health, with advice on any problems. */
 
+import { type Finding, prefixWarnings } from '../../base/reports/fullness.ts';
 import { invocationCommand } from '../../base/system/invocation-command.ts';
 import { humanBytes } from '../../base/text/human-bytes.ts';
 import { printableLines } from '../../base/text/printable.ts';
@@ -7,7 +8,6 @@ import { alignColumns, columnWidths } from '../../base/text/table.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
 import {
   type ClusterView,
-  type Finding,
   lagOf,
   leaderOf,
   type MemberView,
@@ -16,7 +16,7 @@ import {
   notesOf,
   problemsOf,
 } from '../../command-support/cluster/cluster-view.ts';
-import { inspectCluster } from '../../command-support/cluster/inspect-cluster.ts';
+import { inspectCluster, inspectQuotas } from '../../command-support/cluster/inspect-cluster.ts';
 import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';
 import type { Call, Command } from '../../command-support/session/command.ts';
 import { type Environment, globalFlags } from '../../command-support/session/global-flags.ts';
@@ -81,7 +81,8 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
   const role = view.replica && describeReplica(view.replica, Date.now());
   const ofRole = role === undefined ? [] : [roleFinding(role, view.isManaged)];
   const problems = [...problemsOf(view), ...(role?.isFollowing ? [] : ofRole)].map(asTyped);
-  const notes = [...(role?.isFollowing ? ofRole : []), ...notesOf(view)].map(asTyped);
+  const ofQuotas = prefixWarnings(await inspectQuotas(session, view));
+  const notes = [...(role?.isFollowing ? ofRole : []), ...notesOf(view), ...ofQuotas].map(asTyped);
   if (form === 'json') output.lines([json(view, problems, [...fromUp, ...notes])]);
   else {
     if (up?.unapplied?.length) output.lines(['The manifest is NOT fully applied: see below']);

@@ -1,5 +1,7 @@
 import { emptyBytes, utf8Text } from '../../base/bytes.ts';
 import type { MemberTraffic, Space } from '../../base/page/top-picture.ts';
+import { mergeQuotas } from '../../base/page/top-quotas.ts';
+import type { PrefixUse } from '../../base/reports/fullness.ts';
 import { CallError, hasEtcdError } from '../../client/call-error.ts';
 import type { Method } from '../../client/channel.ts';
 import type { Connection } from '../../client/connection.ts';
@@ -10,17 +12,15 @@ import { Code } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import type {
   QuotasResponse,
-  QuotaUsage,
   TrafficRequestInit,
   TrafficResponse,
 } from '../../proto/generated/etcdtspb.ts';
-import { mergeQuotas } from './quotas.ts';
 
 /** The members' latest responses. */
 export type Sample = {
   readonly traffic: readonly MemberTraffic[];
   readonly space: Space | undefined;
-  readonly quotas: readonly QuotaUsage[];
+  readonly quotas: readonly PrefixUse[];
   readonly problems: readonly string[];
 };
 
@@ -57,7 +57,7 @@ export class Members {
   }
 
   /** The quotas that overlap `--prefix`. Adds the members' errors to `problems`. */
-  #shownQuotas(problems: string[]): QuotaUsage[] {
+  #shownQuotas(problems: string[]): PrefixUse[] {
     const all = this.#answering().flatMap(([endpoint]) => {
       const answer = this.#quotas.get(endpoint);
       const problem = answer instanceof Error ? answer.message : answer?.fileError;

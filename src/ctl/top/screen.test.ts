@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
 import type { MemberTraffic } from '../../base/page/top-picture.ts';
+import { mergeQuotas } from '../../base/page/top-quotas.ts';
 import type { QuotaUsage } from '../../proto/generated/etcdtspb.ts';
-import { mergeQuotas } from './quotas.ts';
 import { reportLines, screenLines } from './screen.ts';
 
 const view = { order: undefined, table: 0, rowsMax: 10 };

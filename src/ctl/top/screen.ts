@@ -1,9 +1,9 @@
 /** Lays out the tables of `top` as lines of text. */
 import { mergeTraffic, type Order } from '../../base/page/top-picture.ts';
+import { quotaSummary, quotaTables } from '../../base/page/top-quotas.ts';
 import { type TopTable, topSummary, topTables } from '../../base/page/top-tables.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { Sample } from './members.ts';
-import { quotaSummary, quotaTables } from './quotas.ts';
 
 export type View = {
   readonly order: Order | undefined;

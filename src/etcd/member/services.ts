@@ -99,11 +99,15 @@ export type MemberServices = RpcServices & {
 /** Creates a member's RPC services and its status page. */
 export function createServices(parts: MemberParts): MemberServices {
   const peers = peerRequests(parts);
-  const { quotaShownBytes } = parts.config;
-  const page = new MemberPage({ ...parts, connectedForMs: peers.connectedForMs, quotaShownBytes });
   const otherVoters = new OtherVoters(parts);
   const drains = parts.config.drainsWhenUnhealthy ? createDrainServices(parts, otherVoters) : {};
   const services = createRpcServices(parts, peers, drains);
+  const page = new MemberPage({
+    ...parts,
+    connectedForMs: peers.connectedForMs,
+    quotaShownBytes: parts.config.quotaShownBytes,
+    prefixUses: () => services.prefixQuotas?.report() ?? [],
+  });
   const damageOutage = new DamageOutage({
     damage: parts.state.damage,
     health: parts.consensus.health,

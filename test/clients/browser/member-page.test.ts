@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ProcessCluster } from '../../support/processes/process-cluster.ts';
+import { until } from '../../support/until.ts';
 import { Chromium, findChromium, noChromium, type View } from './chromium.ts';
 
 const program = findChromium();
@@ -47,4 +48,26 @@ test('the page asks who uses the member only when unfolded, and shows keys as te
   assert.doesNotMatch(await page.value(`document.querySelector('main').innerHTML`), /<img|SECRET/);
   assert.equal(await page.value('document.documentElement.scrollWidth'), 360);
   assert.deepEqual(page.errors, []);
+});
+
+test('a table keeps the focus and a selection while its figures change', async (t) => {
+  if (program === undefined) return t.skip(noChromium);
+  const cluster = await ProcessCluster.start({ size: 1 });
+  t.after(() => cluster.close());
+  const client = cluster.client(cluster.member(0));
+  await using browser = new Chromium(program);
+  const page = await browser.open(cluster.member(0).clientUrl, views[0] as View);
+  await page.says('Who uses this member');
+  await page.value(`document.querySelector('summary').click()`);
+  await page.says('Most written keys');
+  const table = `document.querySelector('[aria-label="Most written keys"]')`;
+  await page.value(
+    `${table}.focus(); getSelection().selectAllChildren(${table}.querySelector('th'))`,
+  );
+  await client.put('/written-later', '');
+  await until('the table has the key', () =>
+    page.value(`${table}.textContent.includes('/written-later')`),
+  );
+  assert.equal(await page.value(`document.activeElement === ${table}`), true);
+  assert.equal(await page.value('String(getSelection())'), 'Most written keys');
 });

@@ -57,6 +57,8 @@ test('with authentication on, anonymous viewers see only the health', { skip }, 
         document.querySelector('button').click();
       }`);
       await page.says('Serving');
+      await page.value(`document.querySelector('.logout').click()`);
+      await page.says('Log in to see more');
     });
   });
 });

@@ -5,6 +5,8 @@ export type Series = {
   readonly values: readonly number[];
   readonly stepMs: number;
   readonly nowMs: number;
+  /** Becomes the top of the scale, so that a chart looks full only near its limit. */
+  readonly limit?: number;
 };
 
 export type ChartOptions = {
@@ -65,14 +67,14 @@ export class Chart {
     this.#series = series;
     const { values, stepMs } = series;
     const { title, unit, textOf, topOf } = this.#options;
-    const top = topOf(values);
+    const top = series.limit === undefined ? topOf(values) : Math.max(series.limit, ...values);
     const minutes = minutesShown(values, stepMs);
     this.#steps = (minutes * 60_000) / stepMs;
     const points = chartPoints(values, this.#steps, top);
     this.#line.setAttribute('d', linePath(points));
     this.#area.setAttribute('d', areaPath(points));
     setText(this.#from, `${minutes} min ago`);
-    this.#scale = textOf(top);
+    this.#scale = top === series.limit ? `quota ${textOf(top)}` : textOf(top);
     const highest = textOf(Math.max(0, ...values));
     const label = `${title}: the last ${minutes} min, at most ${highest} ${unit}`.trim();
     this.#drawing.setAttribute('aria-label', label);

@@ -31,12 +31,26 @@ export function setText(node: Element, text: string): void {
 
 const shown = new WeakMap<Element, string>();
 
-/** Rebuilds a part of the page when its content has changed. */
+/** Updates a part of the page when its content has changed. The built nodes need no listeners. */
 export function fill(part: Element, content: unknown, build: () => readonly Child[]): void {
   const key = JSON.stringify(content);
   if (shown.get(part) === key) return;
   shown.set(part, key);
-  part.replaceChildren(...build());
+  patch(part, element('div', {}, ...build()));
+}
+
+/** Changes only what differs, so that focus, scroll and a selection of unchanged text stay. */
+function patch(part: Element, wanted: Element): void {
+  const [before, after] = [[...part.childNodes], [...wanted.childNodes]];
+  for (const node of before.slice(after.length)) node.remove();
+  for (const [at, node] of after.entries()) {
+    const old = before[at];
+    if (old === undefined) part.append(node);
+    else if (old.isEqualNode(node)) continue;
+    else if (old instanceof Element && old.cloneNode().isEqualNode(node.cloneNode())) {
+      patch(old, node as Element);
+    } else old.replaceWith(node);
+  }
 }
 
 /** Links only to web URLs: the addresses come from member configuration and are untrusted. */
@@ -45,6 +59,10 @@ export function maybeLink(url: string, text: string): Child {
   return isWeb ? element('a', { href: url, rel: 'noreferrer' }, text) : text;
 }
 
+/** The time of day, with the date unless it is today's. */
 export function clockText(ms: number): string {
-  return new Date(ms).toLocaleTimeString('en-GB');
+  const at = new Date(ms);
+  const time = at.toLocaleTimeString('en-GB');
+  if (at.toDateString() === new Date().toDateString()) return time;
+  return `${at.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })} ${time}`;
 }

@@ -6,6 +6,7 @@ import { element, setText } from './elements.ts';
  */
 export class Login {
   readonly node: HTMLFormElement;
+  readonly logout = element('button', { class: 'logout', hidden: '' }, 'Log out');
   readonly #name = element('input', { name: 'name', autocomplete: 'username', required: '' });
   readonly #password = element('input', {
     name: 'password',
@@ -16,12 +17,14 @@ export class Login {
   readonly #answer = element('p', { role: 'alert' });
   readonly #done: () => void;
   #token = '';
+  /** A poll that was sent before the login may still be refused after it. */
+  #isAccepted = false;
 
   constructor(done: () => void) {
     this.#done = done;
     this.node = element(
       'form',
-      {},
+      { hidden: '' },
       element('label', {}, 'User', this.#name),
       element('label', {}, 'Password', this.#password),
       element('button', {}, 'Log in'),
@@ -31,6 +34,26 @@ export class Login {
       event.preventDefault();
       void this.#submit();
     });
+    this.logout.addEventListener('click', () => {
+      this.#forget('');
+      done();
+    });
+  }
+
+  /** Follows each answer of the member, which says whether the viewer must log in. */
+  show(isNeeded: boolean): void {
+    if (isNeeded && this.#isAccepted) {
+      this.#forget('Your login has ended: it has expired, or the member has restarted.');
+    }
+    this.#isAccepted = !isNeeded && this.#token !== '';
+    this.node.hidden = !isNeeded;
+    this.logout.hidden = !this.#isAccepted;
+  }
+
+  #forget(reason: string): void {
+    this.#token = '';
+    this.#isAccepted = false;
+    setText(this.#answer, reason);
   }
 
   get headers(): Readonly<Record<string, string>> {
@@ -38,7 +61,7 @@ export class Login {
   }
 
   async #submit(): Promise<void> {
-    setText(this.#answer, '');
+    setText(this.#answer, 'Logging in, which needs a quorum…');
     try {
       const body = JSON.stringify({ name: this.#name.value, password: this.#password.value });
       const answer = await fetch('v3/auth/authenticate', { method: 'POST', body });
@@ -46,6 +69,7 @@ export class Login {
       if (told.token === undefined) return setText(this.#answer, told.message ?? 'Refused.');
       this.#token = told.token;
       this.#password.value = '';
+      setText(this.#answer, '');
       this.#done();
     } catch {
       setText(this.#answer, 'This member did not answer as expected. Try again.');

@@ -58,9 +58,10 @@ const details = element(
 );
 
 const login = new Login(() => ask());
-login.node.hidden = true;
 details.hidden = true;
-document.body.append(element('main', {}, headline.node, login.node, troubles, details));
+document.body.append(
+  element('main', {}, headline.node, login.node, troubles, details, login.logout),
+);
 
 const ask = poll<MemberAnswer>(
   'page.json',
@@ -68,7 +69,7 @@ const ask = poll<MemberAnswer>(
     document.body.classList.toggle('stale', polled.kind === 'silence');
     if (polled.kind === 'silence') return headline.silent('This member', polled.sinceMs);
     const { value } = polled;
-    login.node.hidden = value.kind !== 'health';
+    login.show(value.kind === 'health');
     details.hidden = value.kind === 'health';
     if (value.kind === 'health') showHealth(value);
     else showMember(value);
@@ -99,7 +100,13 @@ function showMember(picture: MemberPageData): void {
   for (const [name, one] of Object.entries(charts)) {
     const { stepMs } = picture.history;
     const values = picture.history[name as keyof typeof charts];
-    one.show({ values, stepMs, nowMs: picture.nowMs });
+    const hasLimit = name === 'databaseBytes' && picture.quotaBytes > 0;
+    one.show({
+      values,
+      stepMs,
+      nowMs: picture.nowMs,
+      ...(hasLimit && { limit: picture.quotaBytes }),
+    });
   }
   const pairs = factsOf(picture);
   fill(facts, pairs, () =>
@@ -153,7 +160,8 @@ function rowOf({ name, page, role, isWell, seen, addresses }: Cells): HTMLElemen
 
 function factsOf(picture: MemberPageData): readonly (readonly [string, string])[] {
   const { databaseInUseBytes, quotaBytes, compactRevision } = picture;
-  const quota = quotaBytes > 0 ? ` of ${humanBytes(quotaBytes)} allowed` : '';
+  const percent = Math.round((100 * databaseInUseBytes) / quotaBytes);
+  const quota = quotaBytes > 0 ? ` of ${humanBytes(quotaBytes)} allowed (${percent}%)` : '';
   return [
     ['Revision', countText(picture.revision)],
     ['Compacted up to', compactRevision > 0 ? countText(compactRevision) : 'never'],

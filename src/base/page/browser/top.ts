@@ -1,6 +1,7 @@
 import { mergeTraffic, type Order, orders, type TopAnswer } from '../top-picture.ts';
+import { mergeQuotas, quotaTables } from '../top-quotas.ts';
 import { type TopTable, topSummary, topTables } from '../top-tables.ts';
-import { element, fill } from './elements.ts';
+import { clockText, element, fill } from './elements.ts';
 import { poll } from './polling.ts';
 import { row, table } from './table.ts';
 
@@ -23,7 +24,11 @@ export function topSection(headers: () => Readonly<Record<string, string>>): HTM
   const ask = poll<TopAnswer>(
     'top.json',
     (polled) => {
-      if (polled.kind === 'silence') return;
+      tables.classList.toggle('stale', polled.kind === 'silence');
+      if (polled.kind === 'silence') {
+        const line = `No answer since ${clockText(polled.sinceMs)}. The tables are from that time.`;
+        return fill(summary, line, () => [element('p', {}, line)]);
+      }
       const order = orders.find((one) => one === select.value);
       const [lines, shown] = contentOf(polled.value, order);
       sorting.hidden = shown.length === 0;
@@ -41,17 +46,23 @@ export function topSection(headers: () => Readonly<Record<string, string>>): HTM
 function contentOf(answer: TopAnswer, order: Order | undefined): [string[], TopTable[]] {
   if (answer.kind === 'refused') return [[answer.reason], []];
   const traffic = mergeTraffic([answer.traffic], order);
-  return [topSummary(traffic, answer.space), topTables(traffic, answer.space, order)];
+  const quotas = quotaTables(mergeQuotas(answer.quotas));
+  return [
+    topSummary(traffic, answer.space),
+    [...quotas, ...topTables(traffic, answer.space, order)],
+  ];
 }
 
 function tableNode({ columns, rows }: TopTable): HTMLElement {
   const nodes = rows.slice(0, rowsMax).map(({ cells: [name = '', ...cells], isMarked }) => {
-    const node = row(name, ...cells);
+    const node = row(element('span', { title: name }, name), ...cells);
     node.classList.toggle('look', isMarked);
     return node;
   });
   const body = element('tbody', {}, ...(nodes.length > 0 ? nodes : [row('None')]));
   // On a narrow screen it scrolls sideways, also by keyboard.
   const attributes = { tabindex: '0', 'aria-label': columns[0] ?? '' };
-  return element('section', attributes, table(columns, body));
+  const more = `${rows.length - rowsMax} more: see "etcd-ts top"`;
+  const notes = rows.length > rowsMax ? [element('p', {}, more)] : [];
+  return element('section', attributes, table(columns, body), ...notes);
 }

@@ -27,11 +27,12 @@ async function answerTo(call: Call, rpcs: RpcTable): Promise<TopAnswer> {
     return { ...method.decodeResponse(bytes), header: undefined };
   };
   try {
-    const { Traffic, Space } = methods.Top;
-    return { kind: 'top', traffic: await ask(Traffic), space: await ask(Space) };
+    const { Traffic, Space, Quotas } = methods.Top;
+    const [traffic, space] = [await ask(Traffic), await ask(Space)];
+    return { kind: 'top', traffic, space, quotas: (await ask(Quotas)).quotas };
   } catch (error) {
     const needsRoot = isEtcdError(error, 'PermissionDenied', 'UserEmpty', 'InvalidAuthToken');
-    const advice = 'Only a user with the root role may see this. Reload the page to log in as one.';
+    const advice = 'Only a user with the root role may see this. Log out, and log in as one.';
     return { kind: 'refused', reason: needsRoot ? advice : statusOf(error).message };
   }
 }

@@ -49,6 +49,7 @@ function started(changes: Partial<MemberPageParts> = {}) {
     connectedForMs: () => undefined,
     storageWarnings: () => [],
     quotaShownBytes: 8_192,
+    prefixUses: () => [],
     clock,
     ...changes,
   } as unknown as MemberPageParts;
@@ -113,4 +114,29 @@ test('a finding of damage is shown, but not to the users of a cluster with authe
   assert.doesNotMatch(shown(), /\/a/);
   damage.clear();
   assert.equal(shown(), '[]');
+});
+
+test('a nearly full store is a warning, until its alarm says more', () => {
+  const { page, alarms } = started({ quotaShownBytes: 4_400 });
+  const titles = () => page.picture().troubles.map(({ title }) => title);
+  assert.deepEqual(titles(), ['The database of this member is at 93% of its quota']);
+  alarms.push({ memberID: 2n, alarm: AlarmType.NOSPACE });
+  assert.deepEqual(titles(), ['Alarm NOSPACE of m2']);
+});
+
+test('the fullest prefixes are named, but not to the users of a cluster with authentication', () => {
+  const uses = [10, 80, 99, 85, 90].map((usedBytes) => ({
+    ...{ prefix: `/${usedBytes}/`, sizeBytes: 100, usedBytes, historyBytes: 0, refusals: 0 },
+    ...{ isEnforced: true, isCounted: true, isHistoryLimited: false },
+  }));
+  const { page, auth } = started({ prefixUses: () => uses });
+  const titles = () => page.picture().troubles.map(({ title }) => title);
+  assert.deepEqual(titles(), [
+    'The prefix /99/ is at 99% of its quota of 100 B',
+    'The prefix /90/ is at 90% of its quota of 100 B',
+    'The prefix /85/ is at 85% of its quota of 100 B',
+    '1 more prefix quota is nearly used up',
+  ]);
+  auth.isEnabled = true;
+  assert.deepEqual(titles(), ['4 prefix quotas are nearly used up']);
 });

@@ -1,5 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { MemberPageData, ShownMember, Trouble } from '../../../base/page/member-page-data.ts';
+import { type PrefixUse, prefixWarnings, storeWarnings } from '../../../base/reports/fullness.ts';
 import { AlarmType } from '../../../proto/generated/etcdserverpb.ts';
 import { formatId } from '../../../proto/ids.ts';
 import { describeReplica } from '../../../proto/replica-text.ts';
@@ -22,6 +23,7 @@ type MemberPageParts = {
   readonly connectedForMs: (id: bigint) => number | undefined;
   readonly storageWarnings: () => readonly { readonly name: string; readonly message: string }[];
   readonly quotaShownBytes: number;
+  readonly prefixUses: () => readonly PrefixUse[];
   readonly clock: Clock;
 };
 
@@ -154,7 +156,23 @@ export class MemberPage implements PageSource {
       text: message,
       commands: [],
     }));
-    return [...this.#damage(), ...this.#role(), ...alarms, ...storage];
+    return [...this.#damage(), ...this.#role(), ...alarms, ...this.#fullness(), ...storage];
+  }
+
+  /** All users get the same page, so with authentication it names no prefix. */
+  #fullness(): readonly Trouble[] {
+    const { state, prefixUses, quotaShownBytes } = this.#parts;
+    const { backend, auth } = state.current;
+    const use = { dbSize: backend.sizeBytes(), dbSizeInUse: backend.sizeInUseBytes() };
+    const isFull = this.#alarms().some(({ alarm }) => alarm === AlarmType.NOSPACE);
+    const found = [
+      ...(isFull ? [] : storeWarnings('this member', { ...use, dbSizeQuota: quotaShownBytes })),
+      ...prefixWarnings(prefixUses(), auth.isEnabled ? 0 : undefined),
+    ];
+    const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+    return found.map(({ what, next }) => {
+      return { tone: 'look', title: capital(what), text: `${capital(next)}.`, commands: [] };
+    });
   }
 
   /** Every user may see the page, and a finding can name a key that not all of them may read. */

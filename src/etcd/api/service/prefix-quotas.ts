@@ -2,10 +2,10 @@ import { prefixEnd } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { Pace } from '../../../base/pace.ts';
+import { nearlyFullShare } from '../../../base/reports/fullness.ts';
 import {
   historyLimit,
   historyLimitStart,
-  nearlyFullShare,
   type PrefixQuota,
 } from '../../../base/reports/prefix-quotas.ts';
 import { isEtcdError } from '../../../proto/errors.ts';

@@ -1,4 +1,4 @@
-import { nearlyFullShare } from '../../../base/reports/prefix-quotas.ts';
+import { nearlyFullShare } from '../../../base/reports/fullness.ts';
 import { bytesOf } from '../../../base/text/quantity.ts';
 import { type AlertName, alertNames, type MonitoringSpec } from '../../api/cluster/monitoring.ts';
 import { conditionIn } from '../../api/conditions.ts';

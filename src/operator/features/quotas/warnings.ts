@@ -1,5 +1,6 @@
 /** The texts have no figure that moves with writes, because each new text is an event. */
-import { byPrefix, nearlyFullShare } from '../../../base/reports/prefix-quotas.ts';
+import { nearlyFullShare } from '../../../base/reports/fullness.ts';
+import { byPrefix } from '../../../base/reports/prefix-quotas.ts';
 import { binaryBytes } from '../../../base/text/human-bytes.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { PrefixUsage } from '../../api/cluster/quotas.ts';

@@ -1,37 +1,30 @@
-/** The prefix quotas in `top`. */
-import { countText } from '../../base/page/format.ts';
-import { type TopTable, topTable } from '../../base/page/top-tables.ts';
-import { nearlyFullShare } from '../../base/reports/prefix-quotas.ts';
-import { binaryBytes } from '../../base/text/human-bytes.ts';
-import type { QuotaUsage } from '../../proto/generated/etcdtspb.ts';
-
-const shareOf = ({ usedBytes, sizeBytes }: QuotaUsage): number => usedBytes / sizeBytes;
-const needsCare = (quota: QuotaUsage): boolean =>
-  quota.isHistoryLimited || shareOf(quota) >= nearlyFullShare;
+/** The prefix quotas in `top` and on the member's page. */
+import { byFullness, needsCare, type PrefixUse, shareOf } from '../reports/fullness.ts';
+import { binaryBytes } from '../text/human-bytes.ts';
+import { countText } from './format.ts';
+import { type TopTable, topTable } from './top-tables.ts';
 
 /** One row for each prefix, the fullest first. Members count the same keys, but their own refusals. */
-export function mergeQuotas(all: readonly QuotaUsage[]): QuotaUsage[] {
+export function mergeQuotas(all: readonly PrefixUse[]): PrefixUse[] {
   const merged = [...Map.groupBy(all, ({ prefix }) => prefix).values()].map((rows) => ({
-    ...((rows.find(({ isCounted }) => isCounted) ?? rows[0]) as QuotaUsage),
+    ...((rows.find(({ isCounted }) => isCounted) ?? rows[0]) as PrefixUse),
     refusals: rows.reduce((sum, { refusals }) => sum + refusals, 0),
     isHistoryLimited: rows.some(({ isHistoryLimited }) => isHistoryLimited),
   }));
-  return merged.sort(
-    (a, b) => Number(b.isHistoryLimited) - Number(a.isHistoryLimited) || shareOf(b) - shareOf(a),
-  );
+  return merged.sort(byFullness);
 }
 
 /** A short screen has no room for the table, so one line names the first prefixes. */
-export function quotaSummary(quotas: readonly QuotaUsage[]): string[] {
+export function quotaSummary(quotas: readonly PrefixUse[]): string[] {
   const shown = quotas.slice(0, 3).map((quota) => `${quota.prefix} ${stateOf(quota)}`);
   if (quotas.length > shown.length)
     shown.push(`and ${countText(quotas.length - shown.length)} more`);
   return shown.length === 0 ? [] : [`Quotas: ${shown.join(', ')}`];
 }
 
-export function quotaTables(quotas: readonly QuotaUsage[]): TopTable[] {
+export function quotaTables(quotas: readonly PrefixUse[]): TopTable[] {
   if (quotas.length === 0) return [];
-  const columns: Record<string, (quota: QuotaUsage) => string> = {
+  const columns: Record<string, (quota: PrefixUse) => string> = {
     Mode: ({ isEnforced }) => (isEnforced ? 'Enforce' : 'Warn'),
     Size: ({ sizeBytes }) => binaryBytes(sizeBytes),
     Used: ({ usedBytes }) => binaryBytes(usedBytes),
@@ -43,7 +36,7 @@ export function quotaTables(quotas: readonly QuotaUsage[]): TopTable[] {
   return [topTable('Quotas', rows, columns, needsCare)];
 }
 
-function stateOf(quota: QuotaUsage): string {
+function stateOf(quota: PrefixUse): string {
   const share = `${Math.floor(100 * shareOf(quota))}%`;
   if (quota.isHistoryLimited) return `${share} (history limited)`;
   return quota.isCounted ? share : `${share} (counting)`;
