@@ -21,7 +21,8 @@ async function holeOf(damagedIndex: number, appliedIndex: number): Promise<LogHo
   const bytes = disk.contents(segment);
   bytes[Buffer.from(bytes).indexOf(`entry ${damagedIndex}`)] = 'E'.charCodeAt(0);
   const error = await Wal.readSnapshots(wal, appliedIndex, disk).catch((one: unknown) => one);
-  const told = await withLogHole(error, { wal, disk }, { term: 2, index: appliedIndex }, 40);
+  const applied = { term: 2, index: appliedIndex };
+  const told = await withLogHole(error, { dir: { wal }, disk }, applied, { currentRevision: 40 });
   return (told as { logHole?: LogHole }).logHole;
 }
 

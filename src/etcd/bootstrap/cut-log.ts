@@ -44,14 +44,14 @@ export async function cutLog(wal: string, applied: Applied): Promise<string | un
 /** Adds to the error of a start what `cutLog` would keep, which the operator lists as a copy. */
 export async function withLogHole(
   error: unknown,
-  { wal, disk }: { readonly wal: string; readonly disk: Disk },
+  { dir, disk }: { readonly dir: { readonly wal: string }; readonly disk: Disk },
   applied: Applied,
-  revision: number,
+  { currentRevision: revision }: { readonly currentRevision: number },
 ): Promise<unknown> {
   const hole = causesOf(error).find((one) => one instanceof WalCorruptError);
   if (hole === undefined) return error;
   // A start may meet the hole while it reads only the markers, and has then seen no entry.
-  const again = await Wal.read(wal, applied, disk).catch((second: unknown) => second);
+  const again = await Wal.read(dir.wal, applied, disk).catch((second: unknown) => second);
   // A hole in a segment before the applied index leaves no entry that the store lacks.
   const isReached = again instanceof WalCorruptError && again.path === hole.path;
   const { term, index } = (isReached && again.lastGood) || applied;

@@ -107,8 +107,7 @@ export async function openMember(
     random: environment.random,
   });
   const booted = await boot({ ...bootOptions, state: state.position() }).catch(async (error) => {
-    const { currentRevision } = state.current.store;
-    throw await withLogHole(error, { wal: dir.wal, disk }, state.position(), currentRevision);
+    throw await withLogHole(error, bootOptions, state.position(), state.current.store);
   });
   await requireOwnData(config, booted, membersOf(state, booted), security.dialer, clock);
   state.identify(booted.memberId);
