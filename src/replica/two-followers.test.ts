@@ -30,7 +30,7 @@ function sourceWith(indexAhead: () => number, answered: () => void, compactRevis
     const responses = new PassThrough({ objectMode: true });
     responses.push({ header, created: true, events: [], compactRevision: 0 });
     if (compactRevision > 0)
-      responses.push({ header, canceled: true, events: [], compactRevision });
+      responses.push({ header, canceled: true, events: [], compactRevision, cancelReason: '' });
     return Promise.resolve(
       Object.assign(responses, { write() {}, cancel: () => responses.push(null) }),
     );

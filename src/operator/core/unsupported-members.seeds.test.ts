@@ -50,7 +50,7 @@ test('a cluster of 0.7 names its step, keeps its certificates, users and backups
     ...{ tls: { peer: {}, client: {} }, auth: { enabled: true }, updateStrategy },
   });
   world.mayBackupsFail = false;
-  assert.match(warning()?.message ?? '', /v0\.7\.0, and the operator supports only 0\.8 or later/);
+  assert.match(warning()?.message ?? '', /v0\.7\.0, and the operator supports only 0\.9 or later/);
   assert.ok(warning()?.remedies?.[0]?.command.includes(step));
   const ids = status().members.map(({ id }) => id);
 
@@ -113,7 +113,7 @@ for (const [what, more] of [
     world.loseQuorum();
     await run();
     assert.equal(world.recoveries.size, 0);
-    assert.match(conditionIn(status(), 'QuorumLost')?.message ?? '', /not recovered yet.*0\.8/);
+    assert.match(conditionIn(status(), 'QuorumLost')?.message ?? '', /not recovered yet.*0\.9/);
     await upgrade();
     assert.equal(world.recoveries.size, 1);
   });

@@ -9,7 +9,7 @@ import type { Job } from '../../scheduling/job.ts';
 import { unrefusableJob } from '../../scheduling/job.ts';
 import type { MemoryAccount } from '../../scheduling/memory-account.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
-import { type Endings, endedFor } from '../../telemetry/calls/endings.ts';
+import { type Endings, endedFor, type LoginEnd } from '../../telemetry/calls/endings.ts';
 import type { KeyRanges } from '../auth/key-ranges.ts';
 import type { EventRun, Events } from './event-run.ts';
 import { hasKeysOf, WatchRights } from './watch-rights.ts';
@@ -437,8 +437,6 @@ function watchTarget(key: Uint8Array, rangeEnd: Uint8Array): WatchTarget | undef
   if (rangeEnd.length === 1 && rangeEnd[0] === 0) return { from, to: undefined };
   return compareBytes(from, rangeEnd) < 0 ? { from, to: rangeEnd } : undefined;
 }
-
-export type LoginEnd = 'user-deleted' | 'password-changed';
 
 /** grpc-proxy asks for exactly these options, whatever its own clients ask for. */
 function mayBeProxied(options: WatcherOptions): boolean {

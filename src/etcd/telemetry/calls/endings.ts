@@ -101,3 +101,6 @@ const timeouts = [
   'TimeoutWaitAppliedIndex',
   'TimeoutLeaderTransfer',
 ] as const;
+
+/** The reasons for which the login behind a stream ends. */
+export type LoginEnd = 'user-deleted' | 'password-changed';

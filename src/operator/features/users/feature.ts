@@ -53,7 +53,8 @@ function emptyPrefixes({ observed }: PlanInput): readonly Warning[] {
     .map(({ metadata }) => metadata.name)
     .sort();
   if (names.length === 0) return [];
-  const what = `EtcdRole ${names.slice(0, 5).join(', ')} has an empty prefix, which opens every key`;
+  const named = names.slice(0, 5).join(', ');
+  const what = `EtcdRole ${named} has an empty prefix, which opens every key`;
   return warn('EmptyRolePrefix', `${what}. A rebuild would refuse it: write allKeys: true`);
 }
 
