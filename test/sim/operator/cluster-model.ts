@@ -427,7 +427,7 @@ export class World {
       pod.lastOutput = '';
       const isRepeated = this.isUnused && this.token === workload.bootstrap.initialClusterToken;
       if (volume.memberId === 0n && !isRepeated && restore.name) this.restores.push(restore.name);
-      if (volume.memberId === 0n) this.revisions.restore(volume, pod);
+      if (volume.memberId === 0n) this.revisions.restore(volume, pod, this.clock.wallMs());
       pod.restored = true;
     }
     if (volume.memberId === 0n) {

@@ -2,7 +2,11 @@
  * No revision is used for two different writes, except as docs/reference/guarantees.md says. In the
  * model every log entry is a write, so a revision is a log index plus the bumps so far.
  */
-import { revisionBump } from '../../../src/base/revision-bump.ts';
+import {
+  revisionBump,
+  revisionFloorAt,
+  timedBumpVariable,
+} from '../../../src/base/revision-bump.ts';
 import type { Pod, Volume } from './objects.ts';
 
 export function revisionOf(volume: Volume | undefined): number {
@@ -15,11 +19,16 @@ export class Revisions {
   /** The highest revision that a client may have seen. */
   #served = 0;
 
-  /** The backup may be from the cluster's first moment. */
-  restore(volume: Volume, { manifest }: Pod): void {
-    const args = manifest.spec?.initContainers?.flatMap((one) => one.args ?? []) ?? [];
-    if (this.areModelled)
-      volume.bumps = valueOf(args, '--bump-from') + valueOf(args, '--bump-revision');
+  /** The backup may be from the cluster's first moment. `backup restore` reads its own clock. */
+  restore(volume: Volume, { manifest }: Pod, nowMs: number): void {
+    const containers = manifest.spec?.initContainers ?? [];
+    const args = containers.flatMap((one) => one.args ?? []);
+    const bump = valueOf(args, '--bump-revision');
+    const isTimed = containers.some(({ env }) =>
+      env?.some((one) => one.name === timedBumpVariable),
+    );
+    const floor = isTimed && bump > 0 ? revisionFloorAt(nowMs) : 0;
+    if (this.areModelled) volume.bumps = Math.max(floor, valueOf(args, '--bump-from')) + bump;
   }
 
   recover(volume: Volume, { manifest }: Pod): void {
