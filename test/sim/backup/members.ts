@@ -140,7 +140,7 @@ class Link {
     const step = this.#stepper(member, () => watch.isCanceled || !hasQuorum(this.#members));
     const response = (fields: object): object => {
       const header = { revision: line.data.revision };
-      return { header, events: [], compactRevision: 0, ...fields };
+      return { header, events: [], compactRevision: 0, cancelReason: '', ...fields };
     };
     async function* responses(): AsyncGenerator<object> {
       await step(5);

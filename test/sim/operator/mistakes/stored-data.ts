@@ -9,6 +9,7 @@ import {
 } from '../../../../src/base/reports/history-summary.ts';
 import type { MemberData } from '../../../../src/base/reports/member-data.ts';
 import type { StreamReport } from '../../../../src/base/reports/stream-report.ts';
+import { revisionBump } from '../../../../src/base/revision-bump.ts';
 import { AuthModel } from '../auth-model.ts';
 import type { World } from '../cluster-model.ts';
 import type { Volume } from '../objects.ts';
@@ -19,10 +20,7 @@ type History = { -readonly [Key in keyof HistorySummary]: HistorySummary[Key] } 
   readonly recoveries: number;
   readonly snapshots: Snapshot[];
 };
-type Point = { readonly history: History; readonly revision: number };
-
-/** Stands for the operator's billion. */
-const bump = 1_000;
+type Point = { readonly history: History; readonly revision: number; readonly bumpFrom: number };
 
 export class StoredData {
   /** The content of each PersistentVolume. Their class retains them. */
@@ -100,7 +98,7 @@ export class StoredData {
     if (source === undefined) return;
     this.#rightful = this.#clusterID;
     for (const history of this.#histories) history.isGivenUp = true;
-    world.committed = source.revision + bump;
+    world.committed = Math.max(source.revision, source.bumpFrom) + revisionBump;
     Object.assign(world.volumeOf(world.leader) ?? {}, { index: world.committed });
   }
 
@@ -168,7 +166,7 @@ export class StoredData {
     const drill = this.#begin('d1', 'restored');
     // It goes further than the cluster ever will, both in revisions and in time.
     Object.assign(drill, {
-      revision: 100 * bump,
+      revision: 100 * revisionBump,
       time: '2030-01-01T00:00:00.000Z',
       site: 'drill/main',
     });
@@ -203,16 +201,17 @@ export class StoredData {
   select({ args: [location = '', ...flags] = [] }: V1Container): Point | undefined {
     const valueOf = (flag: string) =>
       flags.find((one) => one.startsWith(`${flag}=`))?.split('=')[1];
+    const bumpFrom = Number(valueOf('--bump-from') ?? 0);
     for (const history of this.#histories) {
       const named = history.snapshots.find(({ name }) => location.endsWith(`/${name}.snapshot`));
-      if (named) return { history, revision: named.revision };
+      if (named) return { history, revision: named.revision, bumpFrom };
     }
     const allowed = this.#histories
       .filter(({ id }) => id === (valueOf('--history') ?? id))
       .filter(({ clusterID }) => clusterID === (valueOf('--cluster-id') ?? clusterID));
     const history = allowed.at(-1);
     if (history === undefined || allowed.some((one) => one.clusterID !== history.clusterID)) return;
-    return { history, revision: Number(valueOf('--to-revision') ?? history.revision) };
+    return { history, revision: Number(valueOf('--to-revision') ?? history.revision), bumpFrom };
   }
 
   /** A founder is about to start, with this init container or none. */
