@@ -306,7 +306,7 @@ export class Connection {
   async #pauseAfter(attempt: number, deadline: Deadline): Promise<void> {
     const quorum = Math.floor(this.#channels.length / 2) + 1;
     if (attempt % quorum !== 0) return;
-    const pauseMs = Math.min(attemptPauseMs, deadline - Date.now());
+    const pauseMs = Math.max(0, Math.min(attemptPauseMs, deadline - Date.now()));
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
 

@@ -105,8 +105,9 @@ function linesOfOurs(): readonly string[] {
   ];
 }
 
-/** Only the logs of older etcd have this message, and only those of replicas these fields. */
-const notInEtcd = /^etcdserverpb\.(V2Request|InternalRaftRequest\.(replay|promotion))\b/;
+/** Only the logs of older etcd have this message, and the fields are log entries of our own. */
+const notInEtcd =
+  /^etcdserverpb\.(V2Request|InternalRaftRequest\.(replay|promotion|revision_raise))\b/;
 
 /** We capitalize these names differently, which is harmless because they never appear in JSON. */
 function respelled(line: string): string {
