@@ -8,6 +8,7 @@ import { busyBytesMin, windowBytes } from './channel.ts';
 import type { Connection } from './connection.ts';
 import { currentRevision } from './current-revision.ts';
 import { inBatches } from './in-batches.ts';
+import { tellsOfCompaction } from './watch-compaction.ts';
 import { messageBytesMax, WatchMode } from './watch-mode.ts';
 import { slicedWatch, unsliced } from './watch-slices.ts';
 
@@ -426,9 +427,9 @@ class Progress {
   }
 }
 
-function assertGoesOn({ canceled, compactRevision, cancelReason }: WatchResponse): void {
-  // A watch that has lost its permission names a revision too, but nothing is compacted.
-  if (compactRevision !== 0 && cancelReason === '') {
+function assertGoesOn(response: WatchResponse): void {
+  const { canceled, compactRevision, cancelReason } = response;
+  if (tellsOfCompaction(response)) {
     const reason = `the cluster has compacted its history up to revision ${compactRevision}`;
     throw new SeriesEnded(reason, { compactRevision });
   }

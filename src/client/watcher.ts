@@ -8,6 +8,7 @@ import type {
 } from '../proto/generated/etcdserverpb.ts';
 import { CallError, callErrorOf } from './call-error.ts';
 import type { Connection } from './connection.ts';
+import { tellsOfCompaction } from './watch-compaction.ts';
 
 export type WatchStream = ClientDuplexStream<WatchRequestInit, WatchResponse>;
 
@@ -111,10 +112,8 @@ export class Watcher {
       if (watch.id !== response.watchId && !isForAll) continue;
       this.#advance(watch, response);
       const { canceled: isOver, cancelReason } = response;
-      // A watch that has lost its permission names a revision too, but nothing is compacted.
       const hasReason = cancelReason !== '';
-      const isCompacted = response.compactRevision !== 0 && !hasReason;
-      if (!isOver || isCompacted) watch.tell({ kind: 'response', response });
+      if (!isOver || tellsOfCompaction(response)) watch.tell({ kind: 'response', response });
       if (!isOver) continue;
       this.#end(
         watch,

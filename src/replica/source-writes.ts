@@ -5,6 +5,7 @@ import { printable } from '../base/text/printable.ts';
 import { hasEtcdError, received } from '../client/call-error.ts';
 import { busyBytesMin } from '../client/channel.ts';
 import type { Connection } from '../client/connection.ts';
+import { tellsOfCompaction } from '../client/watch-compaction.ts';
 import type { WatchStream } from '../client/watcher.ts';
 import { methods } from '../proto/generated/descriptors.ts';
 import type { WatchResponse } from '../proto/generated/etcdserverpb.ts';
@@ -57,7 +58,7 @@ export class SourceWrites {
         await this.#requireCompacted();
         this.isUnknown = true;
         this.revision = revision;
-      } else if (response.compactRevision > 0 && response.cancelReason === '') {
+      } else if (tellsOfCompaction(response)) {
         this.close();
         this.isUnknown = true;
         this.revision = response.compactRevision - 1;

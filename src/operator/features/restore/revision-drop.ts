@@ -112,7 +112,7 @@ function settledRevision({ cluster, state: { leader } }: PlanInput): number | un
 }
 
 /**
- * The revision that the cluster had reached before a drop that nobody has acknowledged. Only an
+ * The highest revision before a drop, until the annotation acknowledges that drop. Only an
  * earlier pass's `highestRevision` counts, because a backup may be ahead of this pass's report.
  */
 function droppedFromOf(input: PlanInput): number | undefined {
