@@ -20,6 +20,9 @@ export type ClientCertificate = {
   readonly notAfterSeconds: number;
 };
 
+/** What a member needs of a certificate to take it for a login. Its common name may be empty. */
+export type UserCertificate = Pick<ClientCertificate, 'commonName' | 'notBeforeSeconds'>;
+
 /** The clients that connect in the same way, with the same credentials. */
 export type ClientGroup = {
   readonly usesTls: boolean;

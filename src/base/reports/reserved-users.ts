@@ -18,6 +18,29 @@ export const entryPrefixes = {
   role: `${userRecordRole}:role/`,
 } as const;
 
+const revokedPrefix = `${userRecordRole}:revoked-certificates/`;
+
+/** Certificates with this user's name that became valid before this time log nobody in. */
+export type Revocation = { readonly user: string; readonly beforeSeconds: number };
+
+/** A revocation is one more entry of the operator's list, so every copy of the data has it. */
+export function revocationEntry({ user, beforeSeconds }: Revocation): string {
+  return `${revokedPrefix}${beforeSeconds}/${user}`;
+}
+
+export function maybeRevocation(entry: string): Revocation | undefined {
+  if (!entry.startsWith(revokedPrefix)) return undefined;
+  const [, seconds, user] =
+    /^([1-9]\d{0,10})\/(.+)$/s.exec(entry.slice(revokedPrefix.length)) ?? [];
+  return user === undefined ? undefined : { user, beforeSeconds: Number(seconds) };
+}
+
+/** The time of each user's last revocation, in seconds. */
+export function latestRevocations(all: readonly Revocation[]): ReadonlyMap<string, number> {
+  const sorted = all.toSorted((a, b) => a.beforeSeconds - b.beforeSeconds);
+  return new Map(sorted.map(({ user, beforeSeconds }) => [user, beforeSeconds]));
+}
+
 /** The names that a cluster's EtcdUsers and EtcdRoles declare. */
 export type DeclaredNames = {
   readonly users: readonly string[];

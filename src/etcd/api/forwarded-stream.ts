@@ -5,7 +5,7 @@ function withSignal(call: Call, signal: AbortSignal): Call {
   const {
     viaGateway,
     deadlineMs,
-    certificateSubject,
+    certificate,
     remoteAddress,
     localAddress,
     isInner = false,
@@ -16,7 +16,7 @@ function withSignal(call: Call, signal: AbortSignal): Call {
     signal,
     viaGateway,
     deadlineMs,
-    certificateSubject,
+    certificate,
     remoteAddress,
     localAddress,
     isInner,

@@ -18,7 +18,7 @@ import {
   type PortSecurity,
 } from '../transport/port-mux.ts';
 import { socketAddresses } from '../transport/socket-addresses.ts';
-import { certificateSubject, clientCertificate } from '../transport/tls/tls-acceptor.ts';
+import { clientCertificate } from '../transport/tls/tls-acceptor.ts';
 
 type ClientPortsOptions = {
   readonly clientUrls: readonly MemberUrl[];
@@ -69,22 +69,22 @@ export class ClientPorts {
     const { endings } = this.#options.connections;
     const refuse = (socket: Socket): void =>
       closeWithReason(endings, socket, 'wrong-protocol', { protocol: 'HTTP/1' });
-    const subjectOf = (socket: Socket): string | undefined =>
-      tls.clientCertAuth ? certificateSubject(socket) : undefined;
+    const certificateOf = (socket: Socket) =>
+      tls.clientCertAuth ? clientCertificate(socket) : undefined;
     const http1: PortMuxHandlers['http1'] = (socket) => {
       this.#track(socket);
-      return http.accept(socket, subjectOf(socket));
+      return http.accept(socket, certificateOf(socket)?.commonName);
     };
     const isSplit = httpUrls.length > 0;
     const http2 = (socket: Socket): void => {
       this.#track(socket);
       if (!isTlsSocket(socket)) return grpc.accept(socket);
-      const subject = subjectOf(socket);
+      const certificate = certificateOf(socket);
       // As in etcd, HTTP/2 serves every route over TLS but only gRPC in plain text.
       const bridge: NonGrpcHandler = (stream, request) =>
-        bridgeToHttp1(stream, request, (pair) => void http.accept(pair, subject));
+        bridgeToHttp1(stream, request, (pair) => void http.accept(pair, certificate?.commonName));
       const others = isSplit ? undefined : bridge;
-      grpc.accept(socket, { others, certificateSubject: subject });
+      grpc.accept(socket, { others, certificate });
     };
     const { clients, gateways } = clientPortsOf(this.#options);
     for (const port of clients) {

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import type { UserCertificate } from '../../base/reports/client-summary.ts';
 import type { Sharing } from '../scheduling/sharing.ts';
 import type { RequestFields } from './http2/request-fields.ts';
 import type { Http2Stream, StreamReader } from './http2/stream.ts';
@@ -31,8 +32,8 @@ export type NonGrpcHandler = (stream: Http2Stream, request: RequestFields) => St
 
 export type AcceptOptions = {
   readonly others?: NonGrpcHandler | undefined;
-  /** The CommonName of the client's verified certificate, when it may stand for a user. */
-  readonly certificateSubject?: string | undefined;
+  /** The client's verified certificate, when it may stand for a user. */
+  readonly certificate?: UserCertificate | undefined;
 };
 
 /** Serves an RPC table as gRPC on already accepted connections. */

@@ -1,5 +1,6 @@
 import { consumed } from '../../base/buffers/lent-buffers.ts';
 import { concatBytes } from '../../base/bytes.ts';
+import type { UserCertificate } from '../../base/reports/client-summary.ts';
 
 /**
  * A method, identified by its path, that takes and returns bytes. The gRPC server and the JSON
@@ -112,8 +113,8 @@ export interface Call {
   underWay?: Cancelable | undefined;
   /** The call came through the JSON gateway, so a TLS certificate's identity must be ignored. */
   readonly viaGateway: boolean;
-  /** The CommonName of the client's verified certificate, when the port asks for certificates. */
-  readonly certificateSubject?: string | undefined;
+  /** The client's verified certificate, when the port asks for certificates. */
+  readonly certificate?: UserCertificate | undefined;
   /** Another method of this member made the call on behalf of its own caller. */
   readonly isInner?: boolean;
   /** `address:port` of both ends, for log lines and traces. */

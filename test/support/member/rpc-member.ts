@@ -475,7 +475,13 @@ export function testCall(
     metadata: (name) => metadata[name],
     signal,
     viaGateway: metadata[':gateway'] !== undefined,
-    certificateSubject: metadata[':certificate'],
+    certificate:
+      metadata[':certificate'] === undefined
+        ? undefined
+        : {
+            commonName: metadata[':certificate'],
+            notBeforeSeconds: Number(metadata[':not-before'] ?? 0),
+          },
     remoteAddress: metadata[':address'],
     deadlineMs: Number.POSITIVE_INFINITY,
   };

@@ -167,13 +167,13 @@ class GatheredResponses implements RpcStream {
 /** A call that one method makes to another. It has the client's rights and is not counted again. */
 export function innerCall(call: Call): Call {
   // Fields are copied by name because a spread would miss the methods and getters of a class.
-  const { viaGateway, deadlineMs, certificateSubject, remoteAddress, signal } = call;
+  const { viaGateway, deadlineMs, certificate, remoteAddress, signal } = call;
   const metadata = (name: string): string | undefined => call.metadata(name);
   const inner: Call = {
     metadata,
     viaGateway,
     deadlineMs,
-    certificateSubject,
+    certificate,
     remoteAddress,
     signal,
     isInner: true,

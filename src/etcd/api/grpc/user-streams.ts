@@ -12,9 +12,9 @@ const CHECK_MS = 1_000;
 const DELAYS_MAX = 10;
 
 /**
- * Ends the streams of a deleted user, and those whose token came from a password that has changed.
- * etcd leaves both open. No data is sent on one once this member has applied the change, and it
- * fails at the next check.
+ * Ends the streams of a deleted user or a revoked certificate, and those whose token came from a
+ * password that has changed. etcd leaves them open. No data is sent on one once this member has
+ * applied the change, and it fails at the next check.
  */
 export class UserStreams {
   readonly #access: Access;
@@ -29,7 +29,7 @@ export class UserStreams {
 
   /** Undefined for a call that can have no user. */
   bind(stream: RpcStream, call: Call): UserStream | undefined {
-    const mayHaveUser = this.#access.isEnabled || call.certificateSubject !== undefined;
+    const mayHaveUser = this.#access.isEnabled || call.certificate !== undefined;
     if (!mayHaveUser || call.signal.aborted) return undefined;
     const bound: UserStream = new UserStream(stream, call, this.#access, () => this.#forget(bound));
     this.#open.add(bound);
@@ -122,9 +122,10 @@ export class UserStream extends AbortableStream {
   #endOf({ name, revision, password }: Login): LoginEnd | undefined {
     if (revision === this.#access.revision) return undefined;
     if (!this.#access.hasUserSince(name, revision)) return 'user-deleted';
+    if (password === undefined)
+      return this.#access.hasRevokedCertificate(this.call) ? 'user-deleted' : undefined;
     const now = this.#access.passwordHashOf(name);
-    const isSame = password === undefined || password === now || equalBytes(password, now);
-    return isSame ? undefined : 'password-changed';
+    return password === now || equalBytes(password, now) ? undefined : 'password-changed';
   }
 
   #dropsWrites(): boolean {

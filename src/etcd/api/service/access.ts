@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import type { LogFields } from '../../../base/log.ts';
+import type { UserCertificate } from '../../../base/reports/client-summary.ts';
 import { EtcdError, isEtcdError } from '../../../proto/errors.ts';
 import type { InternalRaftRequestInit } from '../../../proto/generated/etcdserverpb.ts';
 import { type Caller, type Cancelable, callAsPromise } from '../../consensus/caller.ts';
@@ -23,8 +24,8 @@ export interface ServiceCall {
   metadata(name: string): string | undefined;
   /** Whether the call came through the JSON gateway, where certificates do not identify users. */
   readonly viaGateway: boolean;
-  /** The CommonName of the client's verified certificate, if it may identify a user. */
-  readonly certificateSubject?: string | undefined;
+  /** The client's verified certificate, if it may identify a user. */
+  readonly certificate?: UserCertificate | undefined;
   readonly signal?: AbortSignal;
   readonly remoteAddress?: string | undefined;
 }
@@ -93,6 +94,12 @@ export class Access {
     return this.#options.auth().hasUserSince(name, revision);
   }
 
+  hasRevokedCertificate({ certificate }: ServiceCall): boolean {
+    if (certificate === undefined) return false;
+    const { commonName, notBeforeSeconds } = certificate;
+    return this.#options.auth().isCertificateRevoked(commonName, notBeforeSeconds);
+  }
+
   /** Empty for a user without a password, or one that does not exist. */
   passwordHashOf(name: string): Uint8Array {
     return this.#options.auth().user(name)?.password ?? new Uint8Array(0);
@@ -130,9 +137,9 @@ export class Access {
   userOf(call: ServiceCall): string | undefined {
     const token = this.isEnabled ? tokenOf(call) : undefined;
     if (token === undefined) {
-      const { certificateSubject, viaGateway } = call;
-      const isOwn = certificateSubject !== undefined && !viaGateway && !isForwarded(call);
-      return isOwn ? certificateSubject : undefined;
+      const { certificate, viaGateway } = call;
+      const isOwn = certificate !== undefined && !viaGateway && !isForwarded(call);
+      return isOwn && !this.hasRevokedCertificate(call) ? certificate.commonName : undefined;
     }
     const { tokens } = this.#options;
     const owner = tokens.kind === 'none' ? undefined : tokens.tokens.ownerOf(token);
@@ -255,20 +262,28 @@ export class Access {
 
   /** Identifies by certificate, except behind a gateway, whose certificate is not its clients'. */
   #bySubject(call: ServiceCall): Identified {
-    const { viaGateway, certificateSubject } = call;
-    if (certificateSubject === undefined || viaGateway) return undefined;
+    const { viaGateway, certificate } = call;
+    if (certificate === undefined || viaGateway) return undefined;
+    const { commonName, notBeforeSeconds } = certificate;
     if (isForwarded(call)) {
       this.#options.log.warn('ignoring common name in gRPC-gateway proxy request', () => ({
-        'common-name': certificateSubject,
+        'common-name': commonName,
       }));
       return undefined;
     }
     const auth = this.#options.auth();
+    const isRevoked = auth.isCertificateRevoked(commonName, notBeforeSeconds);
     // A client with a password was told that it needs no token, and only UserEmpty makes it log in.
     // Newer connections get etcd's PermissionDenied, which `endpoint health` takes for healthy.
-    const isStranger = auth.user(certificateSubject) === undefined;
+    const isStranger = isRevoked || auth.user(commonName) === undefined;
     if (isStranger && this.#options.predatesAuth?.(call) === true) return anonymous;
-    return { username: certificateSubject, revision: auth.revision };
+    if (!isRevoked) return { username: commonName, revision: auth.revision };
+    this.#options.log.warn('refused a revoked client certificate; issue a new one', () => ({
+      'common-name': commonName,
+      'not-before': new Date(notBeforeSeconds * 1_000).toISOString(),
+      'remote-addr': call.remoteAddress,
+    }));
+    throw new EtcdError('PermissionDenied');
   }
 
   #bySimpleToken(

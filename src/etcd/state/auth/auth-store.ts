@@ -5,6 +5,11 @@ import {
   utf8Bytes,
   utf8Text,
 } from '../../../base/bytes.ts';
+import {
+  latestRevocations,
+  maybeRevocation,
+  userRecordRole,
+} from '../../../base/reports/reserved-users.ts';
 import { EtcdError } from '../../../proto/errors.ts';
 import type { Permission, Role, User } from '../../../proto/generated/authpb.ts';
 import type {
@@ -53,6 +58,8 @@ export class AuthStore {
   /** The auth revisions at which users were added since the store was loaded. */
   readonly #added = new Map<string, number>();
   readonly #tokens: SimpleTokens;
+  /** A cache like `#permissions`. */
+  #revocations: ReadonlyMap<string, number> | undefined;
   #isEnabled: boolean;
   #revision: number;
 
@@ -108,6 +115,16 @@ export class AuthStore {
   /** Whether the user exists, and is not a later one of the same name. */
   hasUserSince(name: string, revision: number): boolean {
     return this.#users.has(name) && (this.#added.get(name) ?? 0) <= revision;
+  }
+
+  /** Whether the operator has revoked a user's certificate that became valid at this time. */
+  isCertificateRevoked(name: string, notBeforeSeconds: number): boolean {
+    if (this.#revocations === undefined) {
+      const entries = this.#roles.get(userRecordRole)?.keyPermission ?? [];
+      const found = entries.flatMap(({ key }) => maybeRevocation(utf8Text(key)) ?? []);
+      this.#revocations = latestRevocations(found);
+    }
+    return notBeforeSeconds < (this.#revocations.get(name) ?? -Infinity);
   }
 
   userNames(): readonly string[] {
@@ -316,6 +333,7 @@ export class AuthStore {
     this.#revision += 1;
     writeRevision(txn, this.#revision);
     this.#permissions.clear();
+    this.#revocations = undefined;
   }
 }
 

@@ -201,7 +201,7 @@ const calls = {
   'user-deleted': {
     line: 'ended a stream or watch: its user was deleted',
     level: 'warn',
-    when: 'The user that opened the stream [was deleted](../guides/users.md#watches).',
+    when: 'The user that opened the stream [was deleted](../guides/users.md#watches), or its certificate was revoked.',
     result: '`permission denied`; behind grpc-proxy, a compaction',
   },
   'password-changed': {

@@ -3,6 +3,7 @@ import { Chain } from '../../../base/chain.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { beforeNextTurn } from '../../../base/end-of-turn.ts';
 import type { Log } from '../../../base/log.ts';
+import type { UserCertificate } from '../../../base/reports/client-summary.ts';
 import { everyShared } from '../../../base/shared-timer.ts';
 import { limits } from '../../config/limits.ts';
 import type { Sharing } from '../../scheduling/sharing.ts';
@@ -44,7 +45,7 @@ type Connection = Http2Connection<RequestHead>;
 export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead>, CallOwner {
   readonly clock: Clock;
   readonly receiveBytesMax: number;
-  readonly certificateSubject: string | undefined = undefined;
+  readonly certificate: UserCertificate | undefined = undefined;
   readonly #log: Log;
   readonly #sharing: Sharing;
   readonly #concurrentStreamsMax: number;
@@ -74,9 +75,9 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     this.#diversion = new ClientDiversion(options.clock);
   }
 
-  accept(socket: Duplex, { others, certificateSubject }: AcceptOptions = {}): void {
-    const isPlain = others === undefined && certificateSubject === undefined;
-    const owner = isPlain ? this : new OwnerOfNamed(this, certificateSubject);
+  accept(socket: Duplex, { others, certificate }: AcceptOptions = {}): void {
+    const isPlain = others === undefined && certificate === undefined;
+    const owner = isPlain ? this : new OwnerOfNamed(this, certificate);
     const application = isPlain ? this : this.#servingMore(owner, others);
     this.#diversion.accept(socket, () => connection.drain('unhealthy'));
     const connection: Connection = new Http2Connection(socket, {
@@ -249,13 +250,13 @@ const deaf: StreamReader = { data: () => {}, onWritable: () => {}, aborted: () =
 class OwnerOfNamed implements CallOwner {
   readonly clock: Clock;
   readonly receiveBytesMax: number;
-  readonly certificateSubject: string | undefined;
+  readonly certificate: UserCertificate | undefined;
   readonly #server: CallOwner;
 
-  constructor(server: CallOwner, certificateSubject: string | undefined) {
+  constructor(server: CallOwner, certificate: UserCertificate | undefined) {
     this.clock = server.clock;
     this.receiveBytesMax = server.receiveBytesMax;
-    this.certificateSubject = certificateSubject;
+    this.certificate = certificate;
     this.#server = server;
   }
 

@@ -1,5 +1,6 @@
 import type { Link } from '../../../base/chain.ts';
 import type { Clock } from '../../../base/clock.ts';
+import type { UserCertificate } from '../../../base/reports/client-summary.ts';
 import { isRefusal, notSentMessage } from '../../../proto/errors.ts';
 import { ErrorCode } from '../http2/errors.ts';
 import type { Http2Stream } from '../http2/stream.ts';
@@ -24,8 +25,8 @@ export interface CallOwner {
   readonly clock: Clock;
   readonly receiveBytesMax: number;
   readonly isStopping: boolean;
-  /** The CommonName of the client's certificate, if it may identify a user. */
-  readonly certificateSubject: string | undefined;
+  /** The client's certificate, if it may identify a user. */
+  readonly certificate: UserCertificate | undefined;
   enter(call: WaitingCall): void;
   leave(call: WaitingCall): void;
   /** Converts an error to the caller's status and reports it if it is no plain answer. */
@@ -61,8 +62,8 @@ export class OpenCall implements Call {
     return this.#controller.signal;
   }
 
-  get certificateSubject(): string | undefined {
-    return this.#owner.certificateSubject;
+  get certificate(): UserCertificate | undefined {
+    return this.#owner.certificate;
   }
 
   /** Overridden by calls that know their connection. */

@@ -24,7 +24,7 @@ import { until } from '../../../../test/support/until.ts';
 import { silentLog } from '../../../base/log.ts';
 import { der, derTag } from '../../../base/x509/der.ts';
 import { Endings } from '../../telemetry/calls/endings.ts';
-import { certificateSubject, TlsAcceptor } from './tls-acceptor.ts';
+import { clientCertificate, TlsAcceptor } from './tls-acceptor.ts';
 
 const root = make({ subject: 'root', extensions: [x.authority()] });
 const alice = make({ subject: 'alice', issuer: root, extensions: [] });
@@ -51,7 +51,7 @@ async function serve(t: TestContext, moreFiles: Readonly<Record<string, Buffer>>
     endpoint: 'client',
     log: { ...silentLog, warn: (_, fields) => refusals.push(fields?.['error']) },
     secured: (socket) =>
-      socket.on('data', () => socket.write(`hello ${certificateSubject(socket)}`)),
+      socket.on('data', () => socket.write(`hello ${clientCertificate(socket)?.commonName}`)),
   });
   const server = createServer((socket) => acceptor.accept(socket));
   t.after(() => server.close());

@@ -36,14 +36,6 @@ export function clientCertificate(socket: Socket): ClientCertificate | undefined
 }
 
 /**
- * Returns the CommonName of the certificate with which a client was admitted, which is the user
- * name when auth is on. It is empty if the certificate has no CommonName.
- */
-export function certificateSubject(socket: Socket): string | undefined {
-  return certificates.get(socket)?.commonName;
-}
-
-/**
  * Runs the server side of TLS on already accepted connections. A handshake that fails or times out
  * is logged and closes only its own connection.
  */
