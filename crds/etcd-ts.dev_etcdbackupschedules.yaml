@@ -144,12 +144,12 @@ spec:
                           type: object
                           description: "A Secret with the keys. s3: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. azure:
                             AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. gcs: credentials.json. It
-                            may have ca.crt for a private CA. Default: the identity of the service
-                            account or the node."
+                            may have ca.crt for a private CA. Default: the pod’s or the node’s
+                            identity."
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -203,12 +203,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -240,12 +240,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -273,12 +273,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -354,7 +354,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$

@@ -96,10 +96,9 @@ spec:
                   maximum: 9
                 version:
                   type: string
-                  description: Image tag of the members, such as v0.10.0. Without it a new cluster gets that of the
-                    operator and keeps it when the operator is upgraded. A version of etcd, such as
-                    v3.5.21, is ignored with a warning in the status, unless imageRegistry is set.
-                    For any other tag, use image.
+                  description: Image tag of the members, such as v0.10.0. Without it a cluster keeps the one that the
+                    operator had at its creation. A version of etcd, such as v3.5.21, is ignored
+                    with a warning, unless imageRegistry is set. For any other tag, use image.
                   maxLength: 64
                   pattern: ^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$
                 imageRegistry:
@@ -1421,8 +1420,8 @@ spec:
                         (small), M, G, T, P, E or Ki, Mi, Gi, Ti, Pi, Ei, as in 8Gi"
                 tls:
                   type: object
-                  description: "TLS between members (peer) and with clients (client). May be switched on and off while
-                    the cluster runs. Empty: both, with certificates from the operator’s own CA."
+                  description: "TLS between members (peer) and with clients (client). May change while the cluster
+                    runs. Empty: both, with certificates from the operator’s own CA."
                   properties:
                     clusterDomain:
                       type: string
@@ -1430,8 +1429,8 @@ spec:
                       maxLength: 253
                     peer:
                       type: object
-                      description: "TLS between members. Default: a new cluster has it, with the operator’s own CA. A
-                        plain one with auth or tls.client gets it with its next update."
+                      description: "TLS between members. Default: a new cluster has it. A plain one with auth or
+                        tls.client gets it with its next update."
                       properties:
                         provider:
                           type: string
@@ -1462,11 +1461,11 @@ spec:
                           maxItems: 32
                         auto:
                           type: object
-                          description: Settings of provider auto.
+                          description: For provider auto.
                           properties:
                             duration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                             renewBefore:
@@ -1486,7 +1485,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -1494,11 +1493,11 @@ spec:
                             - name
                         certManager:
                           type: object
-                          description: Settings of provider cert-manager.io.
+                          description: For provider cert-manager.io.
                           properties:
                             duration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                             renewBefore:
@@ -1533,7 +1532,7 @@ spec:
                             - issuerRef
                         enabled:
                           type: boolean
-                          description: "False keeps the peer port plain, or makes it so. Default: true."
+                          description: "False means plain only. Default: true."
                       x-kubernetes-validations:
                         - rule: self.provider != 'secret' || has(self.secret)
                           message: provider secret needs secret.name
@@ -1541,7 +1540,7 @@ spec:
                           message: provider cert-manager.io needs certManager.issuerRef.name
                     client:
                       type: object
-                      description: TLS with clients. Plain if only peer is set.
+                      description: "TLS with clients. Default: plain, and TLS too if it began with auth."
                       properties:
                         provider:
                           type: string
@@ -1570,11 +1569,11 @@ spec:
                           maxItems: 32
                         auto:
                           type: object
-                          description: Settings of provider auto.
+                          description: For provider auto.
                           properties:
                             duration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                             renewBefore:
@@ -1594,7 +1593,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -1602,11 +1601,11 @@ spec:
                             - name
                         certManager:
                           type: object
-                          description: Settings of provider cert-manager.io.
+                          description: For provider cert-manager.io.
                           properties:
                             duration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                             renewBefore:
@@ -1639,6 +1638,9 @@ spec:
                                 - name
                           required:
                             - issuerRef
+                        enabled:
+                          type: boolean
+                          description: "False means plain only. Default: true."
                         allowPlaintext:
                           type: boolean
                           description: The port also accepts plaintext, without a certificate, for as long as this is set.
@@ -1672,7 +1674,7 @@ spec:
                               maxLength: 64
                             validityDuration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                         certManagerCfg:
@@ -1685,7 +1687,7 @@ spec:
                               maxLength: 64
                             validityDuration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                             issuerKind:
@@ -1720,7 +1722,7 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: A Secret in the same namespace.
+                          description: A Secret in this namespace.
                           minLength: 1
                           maxLength: 253
                           pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -1770,12 +1772,12 @@ spec:
                               type: object
                               description: "A Secret with the keys. s3: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. azure:
                                 AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. gcs: credentials.json.
-                                It may have ca.crt for a private CA. Default: the identity of the
-                                service account or the node."
+                                It may have ca.crt for a private CA. Default: the pod’s or the
+                                node’s identity."
                               properties:
                                 name:
                                   type: string
-                                  description: A Secret in the same namespace.
+                                  description: A Secret in this namespace.
                                   minLength: 1
                                   maxLength: 253
                                   pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -1829,12 +1831,12 @@ spec:
                                   properties:
                                     url:
                                       type: string
-                                      description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                      description: Becomes HTTP(S)_PROXY.
                                       maxLength: 512
                                       pattern: ^http://[^/]
                                     noProxy:
                                       type: string
-                                      description: Further entries of NO_PROXY.
+                                      description: Added to NO_PROXY.
                                       maxLength: 2048
                                   required:
                                     - url
@@ -1866,12 +1868,12 @@ spec:
                                   properties:
                                     url:
                                       type: string
-                                      description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                      description: Becomes HTTP(S)_PROXY.
                                       maxLength: 512
                                       pattern: ^http://[^/]
                                     noProxy:
                                       type: string
-                                      description: Further entries of NO_PROXY.
+                                      description: Added to NO_PROXY.
                                       maxLength: 2048
                                   required:
                                     - url
@@ -1899,12 +1901,12 @@ spec:
                                   properties:
                                     url:
                                       type: string
-                                      description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                      description: Becomes HTTP(S)_PROXY.
                                       maxLength: 512
                                       pattern: ^http://[^/]
                                     noProxy:
                                       type: string
-                                      description: Further entries of NO_PROXY.
+                                      description: Added to NO_PROXY.
                                       maxLength: 2048
                                   required:
                                     - url
@@ -1981,7 +1983,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -2544,7 +2546,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -2564,7 +2566,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -2596,11 +2598,11 @@ spec:
                                   description: "A Secret with the keys. s3: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. azure:
                                     AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. gcs:
                                     credentials.json. It may have ca.crt for a private CA. Default:
-                                    the identity of the service account or the node."
+                                    the pod’s or the node’s identity."
                                   properties:
                                     name:
                                       type: string
-                                      description: A Secret in the same namespace.
+                                      description: A Secret in this namespace.
                                       minLength: 1
                                       maxLength: 253
                                       pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -2654,12 +2656,12 @@ spec:
                                       properties:
                                         url:
                                           type: string
-                                          description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                          description: Becomes HTTP(S)_PROXY.
                                           maxLength: 512
                                           pattern: ^http://[^/]
                                         noProxy:
                                           type: string
-                                          description: Further entries of NO_PROXY.
+                                          description: Added to NO_PROXY.
                                           maxLength: 2048
                                       required:
                                         - url
@@ -2691,12 +2693,12 @@ spec:
                                       properties:
                                         url:
                                           type: string
-                                          description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                          description: Becomes HTTP(S)_PROXY.
                                           maxLength: 512
                                           pattern: ^http://[^/]
                                         noProxy:
                                           type: string
-                                          description: Further entries of NO_PROXY.
+                                          description: Added to NO_PROXY.
                                           maxLength: 2048
                                       required:
                                         - url
@@ -2724,12 +2726,12 @@ spec:
                                       properties:
                                         url:
                                           type: string
-                                          description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                          description: Becomes HTTP(S)_PROXY.
                                           maxLength: 512
                                           pattern: ^http://[^/]
                                         noProxy:
                                           type: string
-                                          description: Further entries of NO_PROXY.
+                                          description: Added to NO_PROXY.
                                           maxLength: 2048
                                       required:
                                         - url
@@ -2775,7 +2777,7 @@ spec:
                                   properties:
                                     name:
                                       type: string
-                                      description: A Secret in the same namespace.
+                                      description: A Secret in this namespace.
                                       minLength: 1
                                       maxLength: 253
                                       pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -2853,12 +2855,12 @@ spec:
                           type: object
                           description: "A Secret with the keys. s3: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. azure:
                             AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. gcs: credentials.json. It
-                            may have ca.crt for a private CA. Default: the identity of the service
-                            account or the node."
+                            may have ca.crt for a private CA. Default: the pod’s or the node’s
+                            identity."
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -2912,12 +2914,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -2949,12 +2951,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -2982,12 +2984,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -3063,7 +3065,7 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: A Secret in the same namespace.
+                          description: A Secret in this namespace.
                           minLength: 1
                           maxLength: 253
                           pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -3663,7 +3665,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -3680,7 +3682,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -5482,13 +5484,17 @@ spec:
                   properties:
                     uid:
                       type: string
-                      description: UID of the EtcdCluster; another one marks a status that a backup tool restored.
+                      description: UID of the EtcdCluster; another one marks a restored status.
                     peer:
                       type: string
                       description: What the peer port accepts. One of plain, both, tls.
                     client:
                       type: string
                       description: What the client port accepts. One of plain, both, tls.
+                defaultClientTLS:
+                  type: string
+                  description: Set if it began with auth. If Advertised, clients get https. One of Accepted,
+                    Advertised.
                 tlsAuthorities:
                   type: object
                   description: The CAs of the cluster. Absent if it has never had TLS.
@@ -5543,9 +5549,22 @@ spec:
                     rootSecret:
                       type: string
                       description: The Secret with root's password, which backups use.
+                    revokedCertificates:
+                      type: array
+                      description: The last 64 users whose certificates were revoked.
+                      items:
+                        type: object
+                        properties:
+                          user:
+                            type: string
+                            description: Its name.
+                          before:
+                            type: string
+                            description: Older ones are refused.
+                            format: date-time
                 clientsAtRisk:
                   type: array
-                  description: Up to 16 connected clients that the spec, a new CA or an expiry will cut off.
+                  description: Up to 16 connected clients that will be cut off, or log in over plaintext.
                   items:
                     type: object
                     properties:
@@ -5553,7 +5572,7 @@ spec:
                         type: string
                         description: Why the client is at risk. One of Plaintext, TLS, NoCertificate, NoCredentials,
                           UnknownUser, OldAuthority, CertificateExpired, CertificateExpiring,
-                          CertificateSuperseded.
+                          CertificateSuperseded, PlaintextLogin.
                       user:
                         type: string
                         description: The name of its login, or else of its certificate.

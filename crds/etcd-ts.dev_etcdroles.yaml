@@ -182,6 +182,25 @@ spec:
                 connectionSecret:
                   type: string
                   description: The Secret with all that the user needs to connect; absent for roles.
+                secretCopies:
+                  type: array
+                  description: The copies of that Secret, and those that have yet to be deleted; absent for roles.
+                  items:
+                    type: object
+                    properties:
+                      namespace:
+                        type: string
+                        description: The namespace of the copy.
+                      name:
+                        type: string
+                        description: Its name.
+                      state:
+                        type: string
+                        description: How far it is. One of ConsentMissing, Delivering, Delivered, NameTaken,
+                          SecretUnwritable.
+                      message:
+                        type: string
+                        description: Why it is not delivered, and what to do.
                 clusterID:
                   type: string
                   description: The cluster in which the user's login was last checked; absent for roles.

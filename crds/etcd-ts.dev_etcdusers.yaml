@@ -91,7 +91,7 @@ spec:
                   properties:
                     name:
                       type: string
-                      description: A Secret in the same namespace.
+                      description: A Secret in this namespace.
                       minLength: 1
                       maxLength: 253
                       pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -107,10 +107,51 @@ spec:
                       description: If true, the operator creates the Secret with a random password while it is missing.
                   required:
                     - name
+                secretCopies:
+                  type: array
+                  description: Copies of the connection Secret, which the operator keeps up to date. Another namespace
+                    must consent in its ConfigMap etcd-ts-secrets.
+                  items:
+                    type: object
+                    properties:
+                      namespace:
+                        type: string
+                        description: The namespace that gets the copy.
+                        minLength: 1
+                        maxLength: 63
+                        pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
+                      name:
+                        type: string
+                        description: "The name of the copy. Default: the connection Secret's."
+                        minLength: 1
+                        maxLength: 253
+                        pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
+                      keys:
+                        type: object
+                        description: "The keys of the copy, each with the key of the connection Secret whose value it gets.
+                          Default: all keys, under their own names."
+                        additionalProperties:
+                          type: string
+                          enum:
+                            - endpoints
+                            - host
+                            - port
+                            - username
+                            - password
+                            - ca.crt
+                            - tls.crt
+                            - tls.key
+                        minProperties: 1
+                        maxProperties: 16
+                        x-kubernetes-validations:
+                          - rule: self.all(key, key.matches('^\\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$'))
+                            message: a key must consist of letters, digits, '-', '_' and '.'
+                    required:
+                      - namespace
+                  maxItems: 16
                 secretTemplate:
                   type: object
-                  description: Metadata for the connection Secret, such as for a tool that copies it to other
-                    namespaces.
+                  description: Metadata for the connection Secret. Its copies do not get it.
                   properties:
                     labels:
                       type: object
@@ -204,6 +245,25 @@ spec:
                 connectionSecret:
                   type: string
                   description: The Secret with all that the user needs to connect; absent for roles.
+                secretCopies:
+                  type: array
+                  description: The copies of that Secret, and those that have yet to be deleted; absent for roles.
+                  items:
+                    type: object
+                    properties:
+                      namespace:
+                        type: string
+                        description: The namespace of the copy.
+                      name:
+                        type: string
+                        description: Its name.
+                      state:
+                        type: string
+                        description: How far it is. One of ConsentMissing, Delivering, Delivered, NameTaken,
+                          SecretUnwritable.
+                      message:
+                        type: string
+                        description: Why it is not delivered, and what to do.
                 clusterID:
                   type: string
                   description: The cluster in which the user's login was last checked; absent for roles.

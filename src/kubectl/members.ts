@@ -9,6 +9,8 @@ import { parseEndpoint } from '../client/endpoint.ts';
 import type { FoundCluster } from '../command-support/session/session.ts';
 import { needsRootLogin, rootSecret, rootUser } from '../operator/api/cluster/users.ts';
 import type { MemberStatus } from '../operator/api/etcd-cluster.ts';
+import { ownEndpoints } from '../operator/core/client-tls.ts';
+import { securedUrl } from '../operator/core/member-plan.ts';
 import { hasOldPassword } from '../operator/features/takeover/inherited-spec.ts';
 import { podHost, ports } from '../operator/resources/names.ts';
 import { serverSecretName, tlsFiles } from '../operator/resources/tls-names.ts';
@@ -38,7 +40,8 @@ export async function connectToMembers(call: CommandContext, cluster: Cluster): 
   const failures = new Map<string, string>();
   const running: RunningMember[] = [];
   for (const member of cluster.status.members) {
-    const { name, clientURL: url = `${podHost(cluster, name)}:${ports.client}` } = member;
+    const { name, clientURL = `${podHost(cluster, name)}:${ports.client}` } = member;
+    const url = tls ? securedUrl(clientURL) : clientURL;
     const pod = pods.get(name);
     if (pod?.status?.phase !== 'Running') continue;
     const local = await call.forward(pod.metadata?.name ?? '', ports.client, (why) =>
@@ -51,7 +54,7 @@ export async function connectToMembers(call: CommandContext, cluster: Cluster): 
 }
 
 async function tlsOf(call: CommandContext, cluster: Cluster): Promise<ClientTls | undefined> {
-  const { secret } = cluster.status.endpoints;
+  const { secret } = ownEndpoints(cluster);
   if (secret === undefined) return undefined;
   let context = await readContext(call, cluster, secret);
   let readMs = call.clock.monotonicMs();

@@ -11,7 +11,7 @@ import { readUsage } from '../operator/features/quotas/usage.ts';
 import {
   mountedSecrets,
   securedPorts,
-  withRecordedPeerTls,
+  withRecordedTls,
 } from '../operator/features/tls/secret-names.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { readCertificates } from '../operator/resources/certificate-text.ts';
@@ -216,7 +216,7 @@ function membersFrom(
 }
 
 async function certificatesOf(call: CommandContext, cluster: Cluster) {
-  const secrets = securedPorts(withRecordedPeerTls(cluster)).flatMap(([port]) =>
+  const secrets = securedPorts(withRecordedTls(cluster)).flatMap(([port]) =>
     mountedSecrets(cluster, port),
   );
   const reads = secrets.map(async ({ name: secret }) => {

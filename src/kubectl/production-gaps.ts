@@ -6,7 +6,7 @@ import { conditionIn } from '../operator/api/conditions.ts';
 import type { Condition, EtcdCluster } from '../operator/api/etcd-cluster.ts';
 import { hasAutoCompaction } from '../operator/features/maintenance/compaction.ts';
 import { withInheritedSpec } from '../operator/features/takeover/inherited-spec.ts';
-import { withRecordedPeerTls } from '../operator/features/tls/secret-names.ts';
+import { withRecordedTls } from '../operator/features/tls/secret-names.ts';
 
 type Schedule = {
   readonly isSuspended: boolean;
@@ -21,7 +21,7 @@ type Check = readonly [isLacking: boolean | undefined, what: string, field: stri
 
 /** `schedules` is undefined if they cannot be read; nothing is said of backups then. */
 export function productionGaps(given: EtcdCluster, schedules: readonly Schedule[] | undefined) {
-  const cluster = withRecordedPeerTls(withInheritedSpec(given));
+  const cluster = withRecordedTls(withInheritedSpec(given));
   const active = schedules?.filter(({ isSuspended }) => !isSuspended);
   const checks = [
     ...settingChecks(cluster),
@@ -45,7 +45,7 @@ function settingChecks(cluster: EtcdCluster): readonly Check[] {
     ],
     [!('memory' in (limits ?? {})), 'a memory limit', 'spec.podTemplate.spec.resources.limits'],
     [!spec.tls?.peer, 'TLS between members', 'spec.tls.peer'],
-    [!spec.tls?.client, 'TLS for clients', 'spec.tls.client'],
+    [!spec.tls?.client || spec.tls.client.isDefault, 'TLS for clients', 'spec.tls.client'],
     [!spec.tls?.client?.clientCertAuth, 'client certificates', 'spec.tls.client.clientCertAuth'],
     [!willRequireAuth(cluster), 'users', 'spec.auth.enabled'],
     [

@@ -22,7 +22,7 @@ export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string
   const warning = gauge('warning', '1 for each reason in status.warningDetails.', 'reason');
   const client = gauge(
     'clientAtRisk',
-    '1 for each entry of status.clientsAtRisk.',
+    '1 for each entry of status.clientsAtRisk that will be cut off.',
     'reason',
     'user',
     'address',
@@ -43,7 +43,7 @@ export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string
       condition.set({ namespace, name, type, status, reason }, 1);
     for (const { reason } of warningDetails) warning.set({ namespace, name, reason }, 1);
     for (const { reason, user = '', address } of clientsAtRisk)
-      client.set({ namespace, name, reason, user, address }, 1);
+      if (reason !== 'PlaintextLogin') client.set({ namespace, name, reason, user, address }, 1);
     const { monitoring, damagedStores = [] } = cluster.status ?? {};
     for (const { member, finding } of damagedStores)
       damaged.set({ namespace, name, member, finding: withoutNames(finding) }, 1);

@@ -3,6 +3,7 @@ import type { Action, EventNote, EventSubject, PlatformAction } from './core/act
 import type { DeclaredAccess } from './core/observed/users.ts';
 import type { MemberView, Observed } from './core/observed.ts';
 import type { Blocker } from './core/status.ts';
+import type { CopyClient } from './kubernetes-client/copy-client.ts';
 import type { ApiVerbs } from './kubernetes-client/kubernetes-client.ts';
 import type { ClientOf } from './member-client/member-client.ts';
 import type { MemberTarget } from './member-client/member-connections.ts';
@@ -15,6 +16,8 @@ import type { MemberCredentials } from './member-client/member-credentials.ts';
 export interface Platform {
   /** Secrets, and the finalizers and statuses of EtcdUsers and EtcdRoles. */
   readonly objects: ApiVerbs<'get' | 'list' | 'create' | 'mergePatch'>;
+  /** Writes the copies of connection Secrets. Absent where there are no namespaces. */
+  readonly copyClient?: CopyClient | undefined;
   /** Begins a pass, before the members are asked. Resolves to the cluster that the pass works on. */
   prepare?(stored: EtcdCluster): Promise<EtcdCluster>;
   /** Completes the operator's own credentials for a member. */

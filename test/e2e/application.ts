@@ -37,6 +37,8 @@ export class Application {
   podPrefix = 'app';
   /** Go's client then ends a watch whose login finds no quorum, also on etcd. */
   hasPassword = false;
+  /** If set, it runs in that namespace, and mounts that copy of its Secret. */
+  copy: { readonly namespace: string; readonly name: string } | undefined;
   readonly #cluster: TestedCluster;
   readonly #flags: readonly string[];
   /** One for each pod that it has had. */
@@ -67,9 +69,9 @@ export class Application {
   async rollOut(user: string): Promise<void> {
     const previous = this.#journals.at(-1);
     const name = `${this.podPrefix}-${this.#journals.length + 1}`;
-    const here = ['-n', this.#cluster.namespace];
+    const here = ['-n', (this.copy ?? this.#cluster).namespace];
     const ready = ['--for=condition=Ready', '--timeout=5m'];
-    await kubectl('wait', ...here, `etcduser/${user}`, ...ready);
+    await kubectl('wait', '-n', this.#cluster.namespace, `etcduser/${user}`, ...ready);
     await applyManifest(this.#pod(name, user));
     await kubectl('wait', ...here, `pod/${name}`, ...ready);
     this.#journals.push(new Journal(name, 'kubectl', ['logs', ...here, '--follow', name]));
@@ -127,11 +129,12 @@ export class Application {
         seccompProfile: { type: 'RuntimeDefault' },
       },
     };
-    const secretName = `${this.#cluster.name}-${user}-connection`;
+    const { namespace } = this.copy ?? this.#cluster;
+    const secretName = this.copy?.name ?? `${this.#cluster.name}-${user}-connection`;
     return {
       apiVersion: 'v1',
       kind: 'Pod',
-      metadata: { namespace: this.#cluster.namespace, name, labels: { app: 'application' } },
+      metadata: { namespace, name, labels: { app: 'application' } },
       spec: {
         restartPolicy: 'Never',
         containers: [container],

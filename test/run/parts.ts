@@ -21,7 +21,7 @@ export const longSuitesByPart = {
   load: ['faults', 'memory-limit', 'ride', 'slow-links', 'stable-leader', 'bystander'],
   operator: ['alerts', 'kubeconfigs', 'schema', 'up', 'fleet'],
   'k8s-core': ['e2e-install', 'e2e-operator'],
-  'k8s-applications': ['e2e-monitoring', 'e2e-applications', 'e2e-kubectl'],
+  'k8s-applications': ['e2e-monitoring', 'e2e-applications', 'e2e-credentials', 'e2e-kubectl'],
   'k8s-security': ['e2e-security', 'e2e-cert-manager', 'e2e-tenant', 'e2e-webhook'],
   'k8s-backup': ['e2e-backup', 'e2e-production', 'e2e-shared-store'],
   'k8s-recovery': ['e2e-losses', 'e2e-runbooks', 'e2e-way-back'],

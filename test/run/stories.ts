@@ -38,6 +38,16 @@ export const storySuites: readonly Suite[] = [
     ),
     env: { K8S_SYNC: '10' },
   },
+  {
+    ...e2e(
+      'e2e-credentials',
+      `Applications in other namespaces get copies of their Secrets, and a removed one is locked
+      out. Clusters with passwords are upgraded and rebuilt, and the operator is rolled back.`,
+      'bundle',
+      'peers',
+    ),
+    env: { K8S_SYNC: '10' },
+  },
   e2e('e2e-kubectl', "Each command of the plugin, run by a namespace's admin, with TLS and users."),
   e2e('e2e-cert-manager', 'Certificates from a real cert-manager.', 'cert-manager'),
   e2e(

@@ -94,12 +94,11 @@ spec:
                       type: object
                       description: "A Secret with the keys. s3: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. azure:
                         AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. gcs: credentials.json. It may
-                        have ca.crt for a private CA. Default: the identity of the service account
-                        or the node."
+                        have ca.crt for a private CA. Default: the pod’s or the node’s identity."
                       properties:
                         name:
                           type: string
-                          description: A Secret in the same namespace.
+                          description: A Secret in this namespace.
                           minLength: 1
                           maxLength: 253
                           pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -153,12 +152,12 @@ spec:
                           properties:
                             url:
                               type: string
-                              description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                              description: Becomes HTTP(S)_PROXY.
                               maxLength: 512
                               pattern: ^http://[^/]
                             noProxy:
                               type: string
-                              description: Further entries of NO_PROXY.
+                              description: Added to NO_PROXY.
                               maxLength: 2048
                           required:
                             - url
@@ -190,12 +189,12 @@ spec:
                           properties:
                             url:
                               type: string
-                              description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                              description: Becomes HTTP(S)_PROXY.
                               maxLength: 512
                               pattern: ^http://[^/]
                             noProxy:
                               type: string
-                              description: Further entries of NO_PROXY.
+                              description: Added to NO_PROXY.
                               maxLength: 2048
                           required:
                             - url
@@ -223,12 +222,12 @@ spec:
                           properties:
                             url:
                               type: string
-                              description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                              description: Becomes HTTP(S)_PROXY.
                               maxLength: 512
                               pattern: ^http://[^/]
                             noProxy:
                               type: string
-                              description: Further entries of NO_PROXY.
+                              description: Added to NO_PROXY.
                               maxLength: 2048
                           required:
                             - url
@@ -304,7 +303,7 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: A Secret in the same namespace.
+                          description: A Secret in this namespace.
                           minLength: 1
                           maxLength: 253
                           pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -1133,12 +1132,12 @@ spec:
                           type: object
                           description: "A Secret with the keys. s3: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. azure:
                             AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. gcs: credentials.json. It
-                            may have ca.crt for a private CA. Default: the identity of the service
-                            account or the node."
+                            may have ca.crt for a private CA. Default: the pod’s or the node’s
+                            identity."
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -1192,12 +1191,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -1229,12 +1228,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -1262,12 +1261,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -1343,7 +1342,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -2134,10 +2133,9 @@ spec:
                   maximum: 9
                 version:
                   type: string
-                  description: Image tag of the members, such as v0.10.0. Without it a new cluster gets that of the
-                    operator and keeps it when the operator is upgraded. A version of etcd, such as
-                    v3.5.21, is ignored with a warning in the status, unless imageRegistry is set.
-                    For any other tag, use image.
+                  description: Image tag of the members, such as v0.10.0. Without it a cluster keeps the one that the
+                    operator had at its creation. A version of etcd, such as v3.5.21, is ignored
+                    with a warning, unless imageRegistry is set. For any other tag, use image.
                   maxLength: 64
                   pattern: ^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$
                 imageRegistry:
@@ -3459,8 +3457,8 @@ spec:
                         (small), M, G, T, P, E or Ki, Mi, Gi, Ti, Pi, Ei, as in 8Gi"
                 tls:
                   type: object
-                  description: "TLS between members (peer) and with clients (client). May be switched on and off while
-                    the cluster runs. Empty: both, with certificates from the operator’s own CA."
+                  description: "TLS between members (peer) and with clients (client). May change while the cluster
+                    runs. Empty: both, with certificates from the operator’s own CA."
                   properties:
                     clusterDomain:
                       type: string
@@ -3468,8 +3466,8 @@ spec:
                       maxLength: 253
                     peer:
                       type: object
-                      description: "TLS between members. Default: a new cluster has it, with the operator’s own CA. A
-                        plain one with auth or tls.client gets it with its next update."
+                      description: "TLS between members. Default: a new cluster has it. A plain one with auth or
+                        tls.client gets it with its next update."
                       properties:
                         provider:
                           type: string
@@ -3500,11 +3498,11 @@ spec:
                           maxItems: 32
                         auto:
                           type: object
-                          description: Settings of provider auto.
+                          description: For provider auto.
                           properties:
                             duration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                             renewBefore:
@@ -3524,7 +3522,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -3532,11 +3530,11 @@ spec:
                             - name
                         certManager:
                           type: object
-                          description: Settings of provider cert-manager.io.
+                          description: For provider cert-manager.io.
                           properties:
                             duration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                             renewBefore:
@@ -3571,7 +3569,7 @@ spec:
                             - issuerRef
                         enabled:
                           type: boolean
-                          description: "False keeps the peer port plain, or makes it so. Default: true."
+                          description: "False means plain only. Default: true."
                       x-kubernetes-validations:
                         - rule: self.provider != 'secret' || has(self.secret)
                           message: provider secret needs secret.name
@@ -3579,7 +3577,7 @@ spec:
                           message: provider cert-manager.io needs certManager.issuerRef.name
                     client:
                       type: object
-                      description: TLS with clients. Plain if only peer is set.
+                      description: "TLS with clients. Default: plain, and TLS too if it began with auth."
                       properties:
                         provider:
                           type: string
@@ -3608,11 +3606,11 @@ spec:
                           maxItems: 32
                         auto:
                           type: object
-                          description: Settings of provider auto.
+                          description: For provider auto.
                           properties:
                             duration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                             renewBefore:
@@ -3632,7 +3630,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -3640,11 +3638,11 @@ spec:
                             - name
                         certManager:
                           type: object
-                          description: Settings of provider cert-manager.io.
+                          description: For provider cert-manager.io.
                           properties:
                             duration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                             renewBefore:
@@ -3677,6 +3675,9 @@ spec:
                                 - name
                           required:
                             - issuerRef
+                        enabled:
+                          type: boolean
+                          description: "False means plain only. Default: true."
                         allowPlaintext:
                           type: boolean
                           description: The port also accepts plaintext, without a certificate, for as long as this is set.
@@ -3710,7 +3711,7 @@ spec:
                               maxLength: 64
                             validityDuration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                         certManagerCfg:
@@ -3723,7 +3724,7 @@ spec:
                               maxLength: 64
                             validityDuration:
                               type: string
-                              description: "Certificate lifetime, such as 2160h. Default: 90d."
+                              description: "Certificate lifetime. Default: 90d."
                               maxLength: 32
                               pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                             issuerKind:
@@ -3758,7 +3759,7 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: A Secret in the same namespace.
+                          description: A Secret in this namespace.
                           minLength: 1
                           maxLength: 253
                           pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -3808,12 +3809,12 @@ spec:
                               type: object
                               description: "A Secret with the keys. s3: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. azure:
                                 AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. gcs: credentials.json.
-                                It may have ca.crt for a private CA. Default: the identity of the
-                                service account or the node."
+                                It may have ca.crt for a private CA. Default: the pod’s or the
+                                node’s identity."
                               properties:
                                 name:
                                   type: string
-                                  description: A Secret in the same namespace.
+                                  description: A Secret in this namespace.
                                   minLength: 1
                                   maxLength: 253
                                   pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -3867,12 +3868,12 @@ spec:
                                   properties:
                                     url:
                                       type: string
-                                      description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                      description: Becomes HTTP(S)_PROXY.
                                       maxLength: 512
                                       pattern: ^http://[^/]
                                     noProxy:
                                       type: string
-                                      description: Further entries of NO_PROXY.
+                                      description: Added to NO_PROXY.
                                       maxLength: 2048
                                   required:
                                     - url
@@ -3904,12 +3905,12 @@ spec:
                                   properties:
                                     url:
                                       type: string
-                                      description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                      description: Becomes HTTP(S)_PROXY.
                                       maxLength: 512
                                       pattern: ^http://[^/]
                                     noProxy:
                                       type: string
-                                      description: Further entries of NO_PROXY.
+                                      description: Added to NO_PROXY.
                                       maxLength: 2048
                                   required:
                                     - url
@@ -3937,12 +3938,12 @@ spec:
                                   properties:
                                     url:
                                       type: string
-                                      description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                      description: Becomes HTTP(S)_PROXY.
                                       maxLength: 512
                                       pattern: ^http://[^/]
                                     noProxy:
                                       type: string
-                                      description: Further entries of NO_PROXY.
+                                      description: Added to NO_PROXY.
                                       maxLength: 2048
                                   required:
                                     - url
@@ -4019,7 +4020,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -4582,7 +4583,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -4602,7 +4603,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -4634,11 +4635,11 @@ spec:
                                   description: "A Secret with the keys. s3: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. azure:
                                     AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. gcs:
                                     credentials.json. It may have ca.crt for a private CA. Default:
-                                    the identity of the service account or the node."
+                                    the pod’s or the node’s identity."
                                   properties:
                                     name:
                                       type: string
-                                      description: A Secret in the same namespace.
+                                      description: A Secret in this namespace.
                                       minLength: 1
                                       maxLength: 253
                                       pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -4692,12 +4693,12 @@ spec:
                                       properties:
                                         url:
                                           type: string
-                                          description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                          description: Becomes HTTP(S)_PROXY.
                                           maxLength: 512
                                           pattern: ^http://[^/]
                                         noProxy:
                                           type: string
-                                          description: Further entries of NO_PROXY.
+                                          description: Added to NO_PROXY.
                                           maxLength: 2048
                                       required:
                                         - url
@@ -4729,12 +4730,12 @@ spec:
                                       properties:
                                         url:
                                           type: string
-                                          description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                          description: Becomes HTTP(S)_PROXY.
                                           maxLength: 512
                                           pattern: ^http://[^/]
                                         noProxy:
                                           type: string
-                                          description: Further entries of NO_PROXY.
+                                          description: Added to NO_PROXY.
                                           maxLength: 2048
                                       required:
                                         - url
@@ -4762,12 +4763,12 @@ spec:
                                       properties:
                                         url:
                                           type: string
-                                          description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                          description: Becomes HTTP(S)_PROXY.
                                           maxLength: 512
                                           pattern: ^http://[^/]
                                         noProxy:
                                           type: string
-                                          description: Further entries of NO_PROXY.
+                                          description: Added to NO_PROXY.
                                           maxLength: 2048
                                       required:
                                         - url
@@ -4813,7 +4814,7 @@ spec:
                                   properties:
                                     name:
                                       type: string
-                                      description: A Secret in the same namespace.
+                                      description: A Secret in this namespace.
                                       minLength: 1
                                       maxLength: 253
                                       pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -4891,12 +4892,12 @@ spec:
                           type: object
                           description: "A Secret with the keys. s3: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. azure:
                             AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. gcs: credentials.json. It
-                            may have ca.crt for a private CA. Default: the identity of the service
-                            account or the node."
+                            may have ca.crt for a private CA. Default: the pod’s or the node’s
+                            identity."
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -4950,12 +4951,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -4987,12 +4988,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -5020,12 +5021,12 @@ spec:
                               properties:
                                 url:
                                   type: string
-                                  description: Becomes HTTPS_PROXY and HTTP_PROXY.
+                                  description: Becomes HTTP(S)_PROXY.
                                   maxLength: 512
                                   pattern: ^http://[^/]
                                 noProxy:
                                   type: string
-                                  description: Further entries of NO_PROXY.
+                                  description: Added to NO_PROXY.
                                   maxLength: 2048
                               required:
                                 - url
@@ -5101,7 +5102,7 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: A Secret in the same namespace.
+                          description: A Secret in this namespace.
                           minLength: 1
                           maxLength: 253
                           pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -5701,7 +5702,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -5718,7 +5719,7 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: A Secret in the same namespace.
+                              description: A Secret in this namespace.
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -7520,13 +7521,17 @@ spec:
                   properties:
                     uid:
                       type: string
-                      description: UID of the EtcdCluster; another one marks a status that a backup tool restored.
+                      description: UID of the EtcdCluster; another one marks a restored status.
                     peer:
                       type: string
                       description: What the peer port accepts. One of plain, both, tls.
                     client:
                       type: string
                       description: What the client port accepts. One of plain, both, tls.
+                defaultClientTLS:
+                  type: string
+                  description: Set if it began with auth. If Advertised, clients get https. One of Accepted,
+                    Advertised.
                 tlsAuthorities:
                   type: object
                   description: The CAs of the cluster. Absent if it has never had TLS.
@@ -7581,9 +7586,22 @@ spec:
                     rootSecret:
                       type: string
                       description: The Secret with root's password, which backups use.
+                    revokedCertificates:
+                      type: array
+                      description: The last 64 users whose certificates were revoked.
+                      items:
+                        type: object
+                        properties:
+                          user:
+                            type: string
+                            description: Its name.
+                          before:
+                            type: string
+                            description: Older ones are refused.
+                            format: date-time
                 clientsAtRisk:
                   type: array
-                  description: Up to 16 connected clients that the spec, a new CA or an expiry will cut off.
+                  description: Up to 16 connected clients that will be cut off, or log in over plaintext.
                   items:
                     type: object
                     properties:
@@ -7591,7 +7609,7 @@ spec:
                         type: string
                         description: Why the client is at risk. One of Plaintext, TLS, NoCertificate, NoCredentials,
                           UnknownUser, OldAuthority, CertificateExpired, CertificateExpiring,
-                          CertificateSuperseded.
+                          CertificateSuperseded, PlaintextLogin.
                       user:
                         type: string
                         description: The name of its login, or else of its certificate.
@@ -8314,6 +8332,25 @@ spec:
                 connectionSecret:
                   type: string
                   description: The Secret with all that the user needs to connect; absent for roles.
+                secretCopies:
+                  type: array
+                  description: The copies of that Secret, and those that have yet to be deleted; absent for roles.
+                  items:
+                    type: object
+                    properties:
+                      namespace:
+                        type: string
+                        description: The namespace of the copy.
+                      name:
+                        type: string
+                        description: Its name.
+                      state:
+                        type: string
+                        description: How far it is. One of ConsentMissing, Delivering, Delivered, NameTaken,
+                          SecretUnwritable.
+                      message:
+                        type: string
+                        description: Why it is not delivered, and what to do.
                 clusterID:
                   type: string
                   description: The cluster in which the user's login was last checked; absent for roles.
@@ -8417,7 +8454,7 @@ spec:
                   properties:
                     name:
                       type: string
-                      description: A Secret in the same namespace.
+                      description: A Secret in this namespace.
                       minLength: 1
                       maxLength: 253
                       pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
@@ -8433,10 +8470,51 @@ spec:
                       description: If true, the operator creates the Secret with a random password while it is missing.
                   required:
                     - name
+                secretCopies:
+                  type: array
+                  description: Copies of the connection Secret, which the operator keeps up to date. Another namespace
+                    must consent in its ConfigMap etcd-ts-secrets.
+                  items:
+                    type: object
+                    properties:
+                      namespace:
+                        type: string
+                        description: The namespace that gets the copy.
+                        minLength: 1
+                        maxLength: 63
+                        pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
+                      name:
+                        type: string
+                        description: "The name of the copy. Default: the connection Secret's."
+                        minLength: 1
+                        maxLength: 253
+                        pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
+                      keys:
+                        type: object
+                        description: "The keys of the copy, each with the key of the connection Secret whose value it gets.
+                          Default: all keys, under their own names."
+                        additionalProperties:
+                          type: string
+                          enum:
+                            - endpoints
+                            - host
+                            - port
+                            - username
+                            - password
+                            - ca.crt
+                            - tls.crt
+                            - tls.key
+                        minProperties: 1
+                        maxProperties: 16
+                        x-kubernetes-validations:
+                          - rule: self.all(key, key.matches('^\\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$'))
+                            message: a key must consist of letters, digits, '-', '_' and '.'
+                    required:
+                      - namespace
+                  maxItems: 16
                 secretTemplate:
                   type: object
-                  description: Metadata for the connection Secret, such as for a tool that copies it to other
-                    namespaces.
+                  description: Metadata for the connection Secret. Its copies do not get it.
                   properties:
                     labels:
                       type: object
@@ -8530,6 +8608,25 @@ spec:
                 connectionSecret:
                   type: string
                   description: The Secret with all that the user needs to connect; absent for roles.
+                secretCopies:
+                  type: array
+                  description: The copies of that Secret, and those that have yet to be deleted; absent for roles.
+                  items:
+                    type: object
+                    properties:
+                      namespace:
+                        type: string
+                        description: The namespace of the copy.
+                      name:
+                        type: string
+                        description: Its name.
+                      state:
+                        type: string
+                        description: How far it is. One of ConsentMissing, Delivering, Delivered, NameTaken,
+                          SecretUnwritable.
+                      message:
+                        type: string
+                        description: Why it is not delivered, and what to do.
                 clusterID:
                   type: string
                   description: The cluster in which the user's login was last checked; absent for roles.

@@ -1,7 +1,7 @@
 import { replaceCaAnnotation, type TlsPort } from '../../operator/api/cluster/tls.ts';
 import { conditionIn } from '../../operator/api/conditions.ts';
 import { readEtcdUser } from '../../operator/api/users/etcd-user.ts';
-import { sourceSecrets, withRecordedPeerTls } from '../../operator/features/tls/secret-names.ts';
+import { sourceSecrets, withRecordedTls } from '../../operator/features/tls/secret-names.ts';
 import { caIds, caIdsToReplace } from '../../operator/features/tls/trust-record.ts';
 import { userCertificatesOf } from '../../operator/features/users/user-certificates.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
@@ -38,7 +38,7 @@ export const replaceCa: Command = {
     ...waitFlags,
   ],
   async run(call) {
-    const cluster = withRecordedPeerTls(await findCluster(call));
+    const cluster = withRecordedTls(await findCluster(call));
     const chosen = chosenPorts(call, cluster);
     const ids = (await Promise.all(chosen.map((port) => oldCas(call, cluster, port)))).flat();
     const secrets = chosen.includes('client') ? await applicationSecrets(call, cluster) : [];
@@ -139,7 +139,7 @@ function progressOf(cluster: Cluster, ids: readonly string[], what: string): Pro
   if (reason === 'ReplacingAuthority') return inProgress(message);
   if (status !== 'True' && !harmless.includes(reason))
     return !stalledCondition(cluster) && inProgress(message);
-  if (trustedBy(withRecordedPeerTls(cluster)).some((id) => ids.includes(id)))
+  if (trustedBy(withRecordedTls(cluster)).some((id) => ids.includes(id)))
     return inProgress('waiting for the operator');
   const silent = cluster.status.members
     .filter(({ isHealthy }) => !isHealthy)

@@ -12,6 +12,7 @@ import {
   connectedClients,
   cutOffBy,
 } from '../../operator/features/clients/at-risk.ts';
+import { withRecordedTls } from '../../operator/features/tls/secret-names.ts';
 import { nameOf } from '../../operator/kubernetes-client/kubernetes-client.ts';
 import { type Resource, resources } from '../../operator/kubernetes-client/resources.ts';
 import { readClients } from '../clients.ts';
@@ -179,7 +180,7 @@ async function clientsOf(
   });
   const mayLackUser = summaries.some(({ groups }) => groups.some(({ lacksUser }) => lacksUser));
   const declaredUsers = mayLackUser ? await declaredUsersOf(call, after, all) : [];
-  const { spec } = after;
+  const { spec } = withRecordedTls({ ...after, status: before.status });
   const requiresAuth = willRequireAuth({ ...before, spec });
   const input = { spec, requiresAuth, summaries, declaredUsers, nowMs: call.clock.wallMs() };
   const by = accessChanges(before, after);

@@ -95,11 +95,12 @@ export async function withSecrets(
   found: Omit<Observed, 'views' | 'streams' | 'failovers'>,
 ): Promise<Observed> {
   const read = await readTlsObjects(reader, cluster, cluster.status?.tlsStages !== undefined);
-  // The default peer TLS asks no right of the user: the forecast issues certificates of its own.
+  // The default TLS asks no right of the user: the forecast issues certificates of its own.
   const isDefault =
     isPeerUnspecified(cluster) &&
     cluster.spec.tls?.client === undefined &&
-    (cluster.status?.tlsStages?.client ?? 'plain') === 'plain';
+    (cluster.status?.defaultClientTLS !== undefined ||
+      (cluster.status?.tlsStages?.client ?? 'plain') === 'plain');
   const tls = read && {
     ...read,
     secrets: read.secrets.filter(({ refusal }) => !isDefault || refusal?.reason !== 'NotPermitted'),

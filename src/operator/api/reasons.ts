@@ -495,7 +495,9 @@ const authReady = {
       'Correct it.',
     ],
     SecretUnreadable: ["Reading a password's Secret has failed. The operator retries.", seeMessage],
-    SecretUnwritable: ['Writing a connection Secret has failed. The operator retries.', seeMessage],
+    SecretUnwritable: ['Writing a connection Secret or a copy has failed.', seeMessage],
+    ConsentMissing: ['A namespace in `secretCopies` is unwatched or has not agreed.', seeMessage],
+    Delivering: 'A copy of the connection Secret has yet to be written.',
     NotPermitted: ["The operator's role lacks `get` on Secrets.", 'Upgrade the chart.'],
     OperatorRefused: [
       'etcd rejects every password that the operator has, so the cluster is `Degraded` and `Stalled`.',
@@ -511,7 +513,7 @@ const authReady = {
     ],
     NoLogins: ['No user could log in.', 'Remove `--auth-token=` from `spec.etcdOptions`.'],
     NameTaken: [
-      'Another object declares this user or role, or a foreign Secret has the name of the connection Secret.',
+      'Another object declares this user or role, or a foreign Secret has the name of the connection Secret or of a copy.',
       'Rename or delete one of the two.',
     ],
     NameReserved: ['The name is reserved for etcd or the operator.', 'Choose another.'],

@@ -201,7 +201,7 @@ export function omitUndefined<T extends object>(fields: T) {
 }
 
 export function secretRef(description: string) {
-  return object(description, { name: name('A Secret in the same namespace.') });
+  return object(description, { name: name('A Secret in this namespace.') });
 }
 
 export function secretKeyRef(description: string, standardKey: string) {

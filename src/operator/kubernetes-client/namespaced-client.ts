@@ -8,13 +8,13 @@ export type ObjectClient = ApiVerbs<
   'get' | 'list' | 'create' | 'apply' | 'mergePatch' | 'jsonPatch' | 'delete'
 >;
 
-/** The only client that a pass gets. The operator's own client does not fit this type. */
+/** The client that a pass gets. The operator's own client does not fit this type. */
 export type NamespacedClient = ObjectClient & { readonly namespace: string };
 
 /**
  * All that a pass may read outside its namespace: PersistentVolumes, by name or as a list of those
- * that its claims have or had. It sees Nodes in a cache. Only the informers and the leader election
- * reach further.
+ * that its claims have or had. It sees Nodes in a cache. Only the informers, the leader election
+ * and copy-client.ts reach further.
  */
 const clusterWideReads: readonly Resource[] = [resources.volume];
 

@@ -11,6 +11,7 @@ import { MonitoringWriter } from '../features/monitoring/io/monitoring-writer.ts
 import { withTakeovers } from '../features/takeover/io/takeover-platform.ts';
 import { AccessReconciler } from '../features/users/io/access-reconciler.ts';
 import { CacheBudget } from '../kubernetes-client/cache-budget.ts';
+import { CopyClient } from '../kubernetes-client/copy-client.ts';
 import type { EventRecorder } from '../kubernetes-client/event-recorder.ts';
 import type { ListWatchClient } from '../kubernetes-client/informers.ts';
 import { inNamespace, type ObjectClient } from '../kubernetes-client/namespaced-client.ts';
@@ -165,11 +166,11 @@ export class Controller {
     const isLeaving = manifest === undefined || manifest.metadata?.deletionTimestamp !== undefined;
     const { isPassive } = this.#options;
     const isKnown = !unknown.some(({ plural }) => plural === resources.etcdCluster.plural);
-    if (isLeaving && isKnown && !isPassive) {
-      await this.#releaseUsers(key, this.#partsIn(namespace));
-    }
+    const isReleased = isLeaving && isKnown && !isPassive;
+    const hasCopies = isReleased && (await this.#releaseUsers(key, this.#partsIn(namespace)));
     if (manifest === undefined) {
       this.#forget(key);
+      if (hasCopies) return BLOCKED_RETRY_MS.lasting;
       // A list that lacks this cluster does not wake it, and its users would never be released.
       return isKnown ? undefined : BLOCKED_RETRY_MS.passing;
     }
@@ -218,7 +219,7 @@ export class Controller {
   }
 
   /** Releases the users and roles of a cluster that is missing or being deleted. */
-  #releaseUsers(key: string, parts: KubernetesParts): Promise<void> {
+  #releaseUsers(key: string, parts: KubernetesParts): Promise<boolean> {
     const assertMayAct = (): void => this.#assertMayAct();
     const users = new AccessReconciler({ ...parts, client: cachingWrites(parts), assertMayAct });
     return users.release(this.#caches.declaredFor(key));
@@ -227,7 +228,8 @@ export class Controller {
   #partsIn(namespace: string): KubernetesParts {
     const client = inNamespace(this.#options.client, namespace);
     const shared = { caches: this.#caches, backups: this.#backups, copies: this.#copies };
-    return { ...this.#options, ...shared, client };
+    const copyClient = new CopyClient(this.#options.client, namespace, this.#options.namespaces);
+    return { ...this.#options, ...shared, client, copyClient };
   }
 
   #assertMayAct(): void {

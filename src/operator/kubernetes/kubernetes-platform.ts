@@ -26,6 +26,7 @@ import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts'
 import { DeletedClaims } from '../features/recovery/io/deleted-claims.ts';
 import { changeFollower, readFollower } from '../features/replica/io/follower-objects.ts';
 import { readVolumes } from '../features/restore/io/read-volumes.ts';
+import type { CopyClient } from '../kubernetes-client/copy-client.ts';
 import type { NamespacedClient } from '../kubernetes-client/namespaced-client.ts';
 import { PruneGuard } from '../kubernetes-client/prune-guard.ts';
 import { resources } from '../kubernetes-client/resources.ts';
@@ -43,6 +44,7 @@ import { isWorthWriting, type StoredStatus, writeStatus } from './status-writer.
 /** What the platforms of one namespace share. */
 export type KubernetesParts = {
   readonly client: NamespacedClient;
+  readonly copyClient?: CopyClient;
   readonly caches: ClusterCaches;
   readonly backups: Pick<BackupController, 'observe' | 'execute'>;
   readonly copies?: CopyLimit;
@@ -67,6 +69,7 @@ export class KubernetesPlatform implements Platform {
   readonly #pruneGuard = new PruneGuard(resources.volumeClaim);
   #statusWrittenMs = -Infinity;
   readonly objects: Platform['objects'];
+  readonly copyClient: Platform['copyClient'];
 
   constructor(key: string, parts: KubernetesParts, monitoring?: MonitoringWriter) {
     this.#key = key;
@@ -77,6 +80,7 @@ export class KubernetesPlatform implements Platform {
     this.#deletedClaims = new DeletedClaims(parts.client, parts.clock);
     this.#refusals = new RefusedWrites(parts.clock);
     this.objects = cachingWrites(parts);
+    this.copyClient = parts.copyClient;
   }
 
   declared(): DeclaredAccess {

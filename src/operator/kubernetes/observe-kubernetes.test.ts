@@ -149,14 +149,14 @@ for (const [nodes, expected, why] of [
 
 test('members are reached by the address of their pod', () => {
   assert.equal(
-    clientEndpoint(pod(cluster, 'main-0', { podIP: '10.0.0.1' })),
+    clientEndpoint(cluster, pod(cluster, 'main-0', { podIP: '10.0.0.1' })),
     'http://10.0.0.1:2379',
   );
   assert.equal(
-    clientEndpoint(pod(cluster, 'main-0', { podIP: 'fd00::1' })),
+    clientEndpoint(cluster, pod(cluster, 'main-0', { podIP: 'fd00::1' })),
     'http://[fd00::1]:2379',
   );
-  assert.equal(clientEndpoint(pod(cluster, 'main-0')), undefined);
+  assert.equal(clientEndpoint(cluster, pod(cluster, 'main-0')), undefined);
 });
 
 test('a member is reached at the port that its own container names client', () => {
@@ -170,7 +170,7 @@ test('a member is reached at the port that its own container names client', () =
       ],
     },
   ];
-  const found = clientEndpoint({ spec: { containers }, status: { podIP: '10.0.0.1' } });
+  const found = clientEndpoint(cluster, { spec: { containers }, status: { podIP: '10.0.0.1' } });
   assert.equal(found, 'http://10.0.0.1:3');
 });
 

@@ -1,6 +1,7 @@
 import type { KubernetesObject, V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { readObject } from '../core/apply-objects.ts';
+import { dialsTls } from '../core/client-tls.ts';
 import type { Observed } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
 import {
@@ -137,7 +138,7 @@ export function memberTargets(
   pods.sort((a, b) => Number(isLeaving(b)) - Number(isLeaving(a)));
   for (const pod of pods) {
     const memberName = pod.metadata?.labels?.[labelKeys.member] ?? '';
-    const endpoint = clientEndpoint(pod);
+    const endpoint = clientEndpoint(cluster, pod);
     if (endpoint === undefined) continue;
     const { uid: podUid, container } = readPod(pod, false);
     targets.set(memberName, {
@@ -154,11 +155,11 @@ export function memberTargets(
  * Uses the pod's IP address. Its DNS name appears later, does not resolve outside the cluster, and
  * may point to a different pod. The port is the one named `client`, as for the Services.
  */
-export function clientEndpoint(pod: V1Pod): string | undefined {
+export function clientEndpoint(cluster: EtcdCluster, pod: V1Pod): string | undefined {
   const address = pod.status?.podIP;
   if (address === undefined || address === '') return undefined;
   const tls = parseTlsText(pod.metadata?.annotations?.[annotationKeys.tls]);
-  const scheme = tls?.client === 'tls' ? 'https' : 'http';
+  const scheme = dialsTls(cluster, tls?.client) ? 'https' : 'http';
   const container = pod.spec?.containers.find(({ name }) => name === containerName);
   const port = container?.ports?.find(({ name }) => name === 'client')?.containerPort;
   return `${scheme}://${address.includes(':') ? `[${address}]` : address}:${port ?? ports.client}`;

@@ -13,11 +13,12 @@ import { isoSeconds } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { EventNote, EventSubject, PlatformAction } from '../core/action.ts';
 import { bootstrapSource, formedClusterId } from '../core/active-restore.ts';
-import { type MemberPlan, templateIn, type VolumePlan } from '../core/member-plan.ts';
+import { dialsTls } from '../core/client-tls.ts';
+import { type MemberPlan, securedUrl, templateIn, type VolumePlan } from '../core/member-plan.ts';
 import type { DeclaredAccess } from '../core/observed/users.ts';
 import type { MemberView, ObservedWorkload } from '../core/observed.ts';
 import { secretOf } from '../features/tls/io/secret-of.ts';
-import { securedPorts, withPeerTls } from '../features/tls/secret-names.ts';
+import { securedPorts, withPeerTls, withRecordedTls } from '../features/tls/secret-names.ts';
 import type { Platform, PlatformObserved, Snapshot } from '../platform.ts';
 import { founderVariables } from '../resources/founder-password.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
@@ -199,8 +200,12 @@ export class LocalCluster implements Platform {
 
   /** The credentials that clients need; undefined if the cluster is open. */
   get clientAccess(): ClientAccess | undefined {
+    return this.#accessTo(this.#options.cluster());
+  }
+
+  #accessTo(cluster: EtcdCluster): ClientAccess | undefined {
     const folderOf = (name: string) => this.#secrets.folderOf(name);
-    return clientAccess(this.#options.cluster(), this.#plans, this.#state.status, folderOf);
+    return clientAccess(cluster, this.#plans, this.#state.status, folderOf);
   }
 
   declared(): DeclaredAccess {
@@ -250,7 +255,9 @@ export class LocalCluster implements Platform {
       const plan = this.#planOf(memberName);
       // A dead pod keeps its stream: the break and the refused reconnect are the evidence.
       if (plan === undefined || container.state === 'waiting') return [];
-      const urls = { endpoint: plan.clientUrl, probesUrl: probesOf(plan) };
+      const isSecured = dialsTls(this.#options.cluster(), plan.tls?.client);
+      const endpoint = isSecured ? securedUrl(plan.clientUrl) : plan.clientUrl;
+      const urls = { endpoint, probesUrl: probesOf(plan) };
       return [{ memberName, podUid, ...urls, isRunning: true }];
     });
     return {
@@ -305,7 +312,9 @@ export class LocalCluster implements Platform {
         return this.#changePlans([action.memberName], () => ({ volumeId: action.volumeId }));
       case 'save-backup': {
         const endpoints = this.#plans.map(({ clientUrl }) => clientUrl);
-        return this.#backup.save(action, this.clientAccess ?? { endpoints });
+        // It logs in as root, so it uses the default TLS, which a person is not told to use.
+        const cluster = withRecordedTls({ ...this.#options.cluster(), status: this.#state.status });
+        return this.#backup.save(action, this.#accessTo(cluster) ?? { endpoints });
       }
       case 'try-restore':
       case 'end-trial':

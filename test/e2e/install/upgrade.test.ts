@@ -1,33 +1,27 @@
 /** The last release, built from the history, runs a cluster; this version takes it over under load. */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
-import { join } from 'node:path';
 import { after } from 'node:test';
 import type { V1SecretList } from '@kubernetes/client-node';
-import { repositoryRoot } from '../../support/processes/peers.ts';
-import { missingRelease, releases } from '../../support/processes/released.ts';
+import { missingRelease } from '../../support/processes/released.ts';
 import { ContinuousWriter } from '../continuous-writer.ts';
 import {
   command,
   image,
   installOperator,
   kubectl,
-  loadArchive,
   makeClaim,
   makeNamespace,
   missingLoader,
   operatorNamespace,
   until,
 } from '../kubernetes.ts';
+import { buildRelease, released } from '../last-release.ts';
 import { applicationOf, declareWriter, security } from '../secured-cluster.ts';
 import { story } from '../story.ts';
 import { crashingOption, TestedCluster } from '../tested-cluster.ts';
 
 const skip = missingRelease() || missingLoader;
 const volume = { pvc: { claimName: 'backups' }, prefix: 'main' };
-const { commit } = releases.at(-1) ?? assert.fail('there is no release');
-const tree = join(repositoryRoot, '.cache/released-trees', commit);
-const released = { image: `localhost/etcd-ts:${commit}`, tree };
 const cluster = new TestedCluster('e2e-upgrade', 'quickstart');
 const { namespace } = cluster;
 const application = applicationOf(cluster);
@@ -51,7 +45,7 @@ step(
   'the last release runs a cluster with all that it offers',
   async () => {
     await buildRelease();
-    await installOperator(released.image, tree);
+    await installOperator(released.image, released.tree);
     await makeNamespace(namespace);
     await applySecured();
     await cluster.settled(3);
@@ -156,17 +150,4 @@ async function backupsGoOn(): Promise<void> {
 async function secrets(): Promise<Map<string, unknown>> {
   const { items } = JSON.parse(await get('secrets', '-o=json')) as V1SecretList;
   return new Map(items.map(({ metadata, data }) => [metadata?.name ?? '', data]));
-}
-
-/** Builds the release's image once, by its own recipe, and gives it to the nodes. */
-async function buildRelease(): Promise<void> {
-  const archive = `${tree}.tar`;
-  if (!existsSync(archive)) {
-    rmSync(tree, { recursive: true, force: true });
-    mkdirSync(join(tree, '.cache'), { recursive: true });
-    await command('sh', '-c', 'git archive "$0" | tar -x -C "$1"', commit, tree);
-    symlinkSync(join(repositoryRoot, 'node_modules'), join(tree, 'node_modules'));
-    await command('test/e2e/build-image.sh', tree, released.image, archive);
-  }
-  await command('sh', '-c', `${loadArchive} "$0"`, archive);
 }

@@ -20,7 +20,7 @@ const forbidden = new Set([
   ...['volumes', 'volumeMounts', 'securityContext', 'metadata', 'podMetadata', 'annotations'],
   ...['nodeSelector', 'tolerations', 'affinity', 'priorityClassName', 'service', 'adopt'],
   ...['issuerRef', 'issuerName', 'secret', 'authoritySecret'],
-  ...['rootCredentialsSecretRef', 'passwordSecretRef', 'secretTemplate'],
+  ...['rootCredentialsSecretRef', 'passwordSecretRef', 'secretTemplate', 'secretCopies'],
   ...['runtimeClassName', 'dnsPolicy', 'dnsConfig', 'egress', 'replica'],
 ]);
 /** Maps and Kubernetes' own types, which the policy allows whole. */

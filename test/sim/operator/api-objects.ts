@@ -26,13 +26,13 @@ export class ApiObjects extends NamespaceObjects<Stored> {
     return this.apply(object);
   }
 
-  /** Merges into the metadata and the status; null removes a field. */
-  patch(kind: string, name: string, { metadata = {}, status }: Stored): Stored {
+  /** Merges into the metadata, the status and a Secret's data; null removes a field. */
+  patch(kind: string, name: string, { metadata = {}, status, data }: Stored): Stored {
     const before = this.present(kind, name);
     this.requireVersion(kind, name, metadata.resourceVersion);
     if (metadata.uid !== undefined && metadata.uid !== before.metadata?.uid)
       throw new KubernetesError(409, 'Conflict', 'it has been modified');
-    return this.store(merged(before, { metadata, status }));
+    return this.store(merged(before, { metadata, status, ...(data && { data }) }));
   }
 
   delete(kind: string, name: string): void {

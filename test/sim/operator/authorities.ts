@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { V1Secret } from '@kubernetes/client-node';
 import type { Random } from '../../../src/base/random.ts';
 import { replaceCaAnnotation } from '../../../src/operator/api/cluster/tls.ts';
-import { withRecordedPeerTls } from '../../../src/operator/features/tls/secret-names.ts';
+import { withRecordedTls } from '../../../src/operator/features/tls/secret-names.ts';
 import { caIds, caIdsToReplace } from '../../../src/operator/features/tls/trust-record.ts';
 import { readCertificates } from '../../../src/operator/resources/certificate-text.ts';
 import type { World } from './cluster-model.ts';
@@ -74,7 +74,7 @@ export function changeAuthorities(world: World, random: Random): void {
 export function checkAuthorities(world: World): void {
   const gone = [...historyOf(world).removed, ...caIdsToReplace(world.cluster)];
   for (const port of ['peer', 'client'] as const) {
-    if (withRecordedPeerTls(world.cluster).spec.tls?.[port] === undefined) continue;
+    if (withRecordedTls(world.cluster).spec.tls?.[port] === undefined) continue;
     const trusted = trustedBy(world.api.get('Secret', membersSecrets[port]));
     assert.ok(!trusted.some((id) => gone.includes(id)), `an old ${port} CA is trusted`);
   }

@@ -69,7 +69,12 @@ export function checkGoal(world: World, { state }: ReconcileResult, asked: numbe
 
 function checkTls({ cluster: { spec, status }, peers, workloads }: World): void {
   const wanted: string[] = [peers.checkGoal(), spec.tls?.client ? 'tls' : 'plain'];
-  if (spec.tls?.client?.allowPlaintext) wanted[1] = 'both';
+  const isUnspecified = spec.tls?.client === undefined && !spec.tls?.isClientDisabled;
+  const hasDefault = isUnspecified && status?.defaultClientTLS !== undefined;
+  if (spec.tls?.client?.allowPlaintext || hasDefault) wanted[1] = 'both';
+  const warns = status?.warningDetails?.some(({ reason }) => reason === 'PasswordsInPlaintext');
+  if (isUnspecified && spec.auth?.enabled && !status?.takeover)
+    assert.equal(warns === true, wanted[1] === 'plain', 'the warning PasswordsInPlaintext');
   for (const { tls } of workloads.values()) {
     assert.deepEqual([tls?.peer ?? 'plain', tls?.client ?? 'plain'], wanted);
   }

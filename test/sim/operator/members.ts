@@ -1,5 +1,7 @@
 /** The operator's connections to the world's members: reports, streams, logins and calls. */
+
 import type { Method } from '../../../src/client/channel.ts';
+import { dialsTls } from '../../../src/operator/core/client-tls.ts';
 import type { ObservedStream } from '../../../src/operator/core/observed/failover.ts';
 import type {
   MemberReport,
@@ -275,7 +277,10 @@ export class WorldMembers implements Members {
     const pod = this.#world.processes.get(name);
     if (pod === undefined || pod.memberId === 0n || pod.stopping > 0) return false;
     if (this.#world.strains.has('unseen', name)) return false;
-    return pod.tls?.client !== 'tls' || this.#options.credentials(name).tls !== undefined;
+    return (
+      !dialsTls(this.#world.cluster, pod.tls?.client) ||
+      this.#options.credentials(name).tls !== undefined
+    );
   }
 
   #isLearner(memberId: bigint): boolean {
@@ -291,7 +296,8 @@ export class WorldMembers implements Members {
     const pod = this.#world.processes.get(memberName);
     const silent = { kind: 'unreachable', memberName, reason: 'connection refused' } as const;
     // A new operator whose read of its certificate has failed can ask no member with TLS.
-    const isUnasked = pod?.tls?.client === 'tls' && !this.#options.credentials(memberName).tls;
+    const isUnasked =
+      dialsTls(this.#world.cluster, pod?.tls?.client) && !this.#options.credentials(memberName).tls;
     if (isUnasked || this.#world.strains.has('unseen', memberName))
       this.#world.unanswered.add(memberName);
     if (pod === undefined || !this.#isReachable(memberName)) return silent;

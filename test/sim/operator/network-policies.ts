@@ -82,7 +82,9 @@ export class NetworkPolicies {
   }
 
   get #isOnClaims(): boolean {
-    return [...this.#world.volumes.values()].some((one) => one.protections && !one.retained);
+    return [...this.#world.volumes.values()].some(
+      (one) => one.protections?.includes('network-policy') && !one.retained,
+    );
   }
 
   /** Looks at the world after each change, since a write may be judged minutes after its cause. */

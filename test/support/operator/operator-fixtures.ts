@@ -36,15 +36,20 @@ export const podSettings: ReconcileSettings = {
 };
 
 /**
- * The cluster `main` with this spec. Its peers are plain unless the spec asks for TLS, because the
- * fixtures' members are.
+ * The cluster `main` with this spec. Its ports are plain unless the spec asks for TLS, because the
+ * fixtures' members' are.
  */
 export function clusterOf(...given: Parameters<typeof writtenCluster>): EtcdCluster {
   const cluster = writtenCluster(...given);
   const { clusterDomain, client, peer } = cluster.spec.tls ?? {};
-  if (peer !== undefined || cluster.spec.bootstrap?.adopt || cluster.status?.takeover)
-    return cluster;
-  const tls = { clusterDomain, client, peer, isPeerDisabled: true } as const;
+  if (cluster.spec.bootstrap?.adopt || cluster.status?.takeover) return cluster;
+  const tls = {
+    clusterDomain,
+    client,
+    peer,
+    ...(!peer && { isPeerDisabled: true as const }),
+    ...(!client && { isClientDisabled: true as const }),
+  };
   return { ...cluster, spec: { ...cluster.spec, tls } };
 }
 

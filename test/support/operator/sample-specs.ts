@@ -156,6 +156,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
       },
     },
     { tls: { peer: { enabled: false }, client: { allowPlaintext: true, awaitClients: true } } },
+    { tls: { client: { enabled: false } } },
     ...tlsPorts.map((port) => ({ tls: { peer: port, client: port } })),
     { tls: { clusterDomain: 'cluster.local', providerCfg: { autoCfg: shortForm } } },
     {
@@ -185,6 +186,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
       passwordSecretRef: { ...secret, key: 'k', generate: true },
     },
     { ...declared, secretTemplate: podMetadata },
+    { ...declared, secretCopies: [{ namespace: 'shop', name: 'etcd', keys: { ca: 'ca.crt' } }] },
   ],
 };
 

@@ -37,12 +37,12 @@ function endpoint(description: string) {
 
 function proxy(cloud: string) {
   return object(`The HTTP proxy on the way to ${cloud}. Members are reached without it.`, {
-    url: text('Becomes HTTPS_PROXY and HTTP_PROXY.', {
+    url: text('Becomes HTTP(S)_PROXY.', {
       maxLength: 512,
       pattern: '^http://[^/]',
       expected: 'a URL that begins with http://',
     }),
-    noProxy: blankable(text('Further entries of NO_PROXY.', { maxLength: 2_048 })),
+    noProxy: blankable(text('Added to NO_PROXY.', { maxLength: 2_048 })),
   }).optional();
 }
 
@@ -129,7 +129,7 @@ const destination = checked(
     secretRef: secretRef(
       'A Secret with the keys. s3: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. azure: ' +
         'AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. gcs: credentials.json. It may have ca.crt ' +
-        'for a private CA. Default: the identity of the service account or the node.',
+        'for a private CA. Default: the pod’s or the node’s identity.',
     ).optional(),
     s3: s3.optional(),
     azure: azure.optional(),

@@ -12,6 +12,7 @@ export const clientRisks = [
     'OldAuthority',
   ] as const),
   ...(['CertificateExpired', 'CertificateExpiring', 'CertificateSuperseded'] as const),
+  'PlaintextLogin' as const,
 ];
 
 export const CLIENTS_LISTED_MAX = 16;
@@ -29,7 +30,7 @@ export const clientsFields = {
   spec: {},
   status: {
     clientsAtRisk: list(
-      `Up to ${CLIENTS_LISTED_MAX} connected clients that the spec, a new CA or an expiry will cut off.`,
+      `Up to ${CLIENTS_LISTED_MAX} connected clients that will be cut off, or log in over plaintext.`,
       clientAtRisk,
     ).optional(),
   },

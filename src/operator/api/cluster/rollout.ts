@@ -40,9 +40,9 @@ export const etcdVersionPattern = /^v?3\.[0-9]+\.[0-9]+(-(alpha|beta|rc)\.[0-9]+
 const image = {
   version: blankable(
     text(
-      `Image tag of the members, such as v${etcdTsVersion}. Without it a new cluster gets ` +
-        'that of the operator and keeps it when the operator is upgraded. A version of etcd, ' +
-        'such as v3.5.21, is ignored with a warning in the status, unless imageRegistry is set. ' +
+      `Image tag of the members, such as v${etcdTsVersion}. Without it a cluster keeps ` +
+        'the one that the operator had at its creation. A version of etcd, ' +
+        'such as v3.5.21, is ignored with a warning, unless imageRegistry is set. ' +
         'For any other tag, use image.',
       {
         maxLength: 64,

@@ -39,6 +39,8 @@ export type PortTls = {
   readonly awaitClients?: true;
   /** Set if the operator has chosen this, and not the manifest. */
   readonly isDefault?: true;
+  /** Set if clients still get http addresses, because they may know the data by those. */
+  readonly keepsHttpAddresses?: true;
 };
 
 export type CertificateSource =
@@ -68,7 +70,7 @@ const commonName = blankable(
   text('Common name of the certificates.', { maxLength: certificateBounds.commonNameLengthMax }),
 );
 const validity = blankable(
-  duration(`Certificate lifetime, such as 2160h. Default: ${certificateBounds.durationDefault}.`),
+  duration(`Certificate lifetime. Default: ${certificateBounds.durationDefault}.`),
 );
 const lifetime = {
   duration: validity,
@@ -93,14 +95,14 @@ const portFields = z.object({
     text('', { maxLength: 253 }),
     certificateBounds.extraNamesMax,
   ).optional(),
-  auto: object('Settings of provider auto.', {
+  auto: object('For provider auto.', {
     ...lifetime,
     authoritySecret: blankable(
       name('A Secret with your CA (tls.crt, tls.key) that signs instead.'),
     ),
   }).optional(),
   secret: secretRef('A Secret with tls.crt, tls.key and ca.crt.').optional(),
-  certManager: object('Settings of provider cert-manager.io.', {
+  certManager: object('For provider cert-manager.io.', {
     ...lifetime,
     issuerRef: object('The issuer that signs the certificates.', {
       name: issuerName,
@@ -111,6 +113,7 @@ const portFields = z.object({
 });
 
 const clientFields = portFields.extend({
+  enabled: flag('False means plain only. Default: true.').optional(),
   allowPlaintext: flag(
     'The port also accepts plaintext, without a certificate, for as long as this is set.',
   ).optional(),
@@ -151,13 +154,13 @@ const peerCertAuth = flag('Members always ask each other for a certificate.')
   .meta({ enum: [true] });
 
 const peerFields = portFields.extend({
-  enabled: flag('False keeps the peer port plain, or makes it so. Default: true.').optional(),
+  enabled: flag('False means plain only. Default: true.').optional(),
   clientCertAuth: peerCertAuth.default(true),
 });
 
 const portChoices = object(
-  'TLS between members (peer) and with clients (client). May be switched on and off while the ' +
-    'cluster runs. Empty: both, with certificates from the operator’s own CA.',
+  'TLS between members (peer) and with clients (client). May change while the cluster runs. ' +
+    'Empty: both, with certificates from the operator’s own CA.',
   {
     clusterDomain: blankable(
       text('Domain of the services, such as cluster.local. Default: the operator finds it.', {
@@ -166,13 +169,13 @@ const portChoices = object(
     ),
     peer: checked(
       peerFields.describe(
-        'TLS between members. Default: a new cluster has it, with the operator’s own CA. A plain ' +
-          'one with auth or tls.client gets it with its next update.',
+        'TLS between members. Default: a new cluster has it. A plain one with auth or ' +
+          'tls.client gets it with its next update.',
       ),
       portChecks,
     ).optional(),
     client: checked(
-      clientFields.describe('TLS with clients. Plain if only peer is set.'),
+      clientFields.describe('TLS with clients. Default: plain, and TLS too if it began with auth.'),
       portChecks,
     ).optional(),
     provider: blankable(
@@ -220,11 +223,13 @@ const tls = checked(portChoices, {
   const both = (written.peer ?? written.client) ? undefined : longForm(written);
   const { clusterDomain, peer = both, client = both } = written;
   const isPeerDisabled = written.peer?.enabled === false;
+  const isClientDisabled = written.client?.enabled === false;
   return {
     clusterDomain,
     peer: peer && !isPeerDisabled ? portOf({ ...peer, clientCertAuth: true }) : undefined,
-    client: client && portOf(client),
+    client: client && !isClientDisabled ? portOf(client) : undefined,
     ...(isPeerDisabled && { isPeerDisabled }),
+    ...(isClientDisabled && { isClientDisabled }),
   };
 });
 
@@ -235,6 +240,13 @@ const tls = checked(portChoices, {
 export const defaultPeerTls: PortTls = {
   ...portOf({ provider: 'auto', clientCertAuth: true, auto: { duration: '1095d' } }),
   isDefault: true,
+};
+
+/** For a cluster that begins with passwords. It accepts plaintext too, so it cuts off no client. */
+export const defaultClientTls: PortTls = {
+  ...defaultPeerTls,
+  clientCertAuth: false,
+  allowPlaintext: true,
 };
 
 const stages: readonly TlsStage[] = ['plain', 'both', 'tls'];
@@ -256,13 +268,15 @@ export const tlsFields = {
     tlsStages: reported(
       'What the ports accepted when a quorum was last seen. Absent without TLS.',
       {
-        uid: text(
-          'UID of the EtcdCluster; another one marks a status that a backup tool restored.',
-        ),
+        uid: text('UID of the EtcdCluster; another one marks a restored status.'),
         peer: openEnum('What the peer port accepts.', stages),
         client: openEnum('What the client port accepts.', stages),
       },
     ).optional(),
+    defaultClientTLS: openEnum('Set if it began with auth. If Advertised, clients get https.', [
+      'Accepted',
+      'Advertised',
+    ]).optional(),
     tlsAuthorities: reported('The CAs of the cluster. Absent if it has never had TLS.', {
       peer: trustRecord.optional(),
       client: trustRecord.optional(),

@@ -1,4 +1,4 @@
-import { flag, object, type Parsed, reported, secretRef, text } from '../schema.ts';
+import { flag, list, object, type Parsed, reported, secretRef, text, time } from '../schema.ts';
 
 const auth = object("etcd's authentication. Without this it is left as it is.", {
   enabled: flag('Whether clients must authenticate. May change while the cluster runs.'),
@@ -11,6 +11,10 @@ const auth = object("etcd's authentication. Without this it is left as it is.", 
 const authStatus = reported('Authentication, while spec.auth is set or etcd requires it.', {
   enabled: flag('Whether etcd required authentication when it last answered.'),
   rootSecret: text("The Secret with root's password, which backups use.").exactOptional(),
+  revokedCertificates: list(
+    'The last 64 users whose certificates were revoked.',
+    reported('', { user: text('Its name.'), before: time('Older ones are refused.') }),
+  ).exactOptional(),
 });
 
 export const usersFields = {

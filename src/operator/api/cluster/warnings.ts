@@ -49,15 +49,20 @@ export const warningSections = {
     QuotaFileRefused: 'A member refuses its quota file, and keeps the last good one.',
   },
   'Clients and security': {
-    ClientsAtRisk: 'Connected clients will be cut off. `status.clientsAtRisk` lists them.',
+    ClientsAtRisk:
+      'Connected clients will be cut off, or log in over plaintext. `status.clientsAtRisk` lists them.',
     EmptyRolePrefix: 'An EtcdRole has an empty prefix, which a rebuild would refuse.',
     UnprotectedService: 'The Service is reachable from outside, and every client may write.',
     DefaultPolicyMissing:
       'Every namespace may write, because the operator cannot create [the default NetworkPolicy](../guides/network-policies.md#the-default).',
+    NamespaceNotAdmitted:
+      'A namespace has [a copy of a connection Secret](../guides/other-namespaces.md), but no NetworkPolicy admits its pods.',
     BucketPortBlocked:
       "The default egress rule lacks the port of a schedule's or a restore's bucket.",
     PeerPortOpen:
       'The peer port admits anyone, until it [gets TLS](../guides/tls.md#peer-tls-by-default).',
+    PasswordsInPlaintext:
+      'Authentication is on without client TLS, because the cluster did not [begin with it](../guides/tls.md#client-tls-by-default).',
     PlaintextAllowed: 'The client port still accepts connections without TLS.',
     UnknownAuthority: 'The annotation that replaces a CA names none that the cluster knows.',
     NoUserCertificate: 'A user gets no client certificate, because of a limit on names or users.',

@@ -9,6 +9,7 @@ import {
   kstatusTypes,
 } from '../resource.ts';
 import { choice, openEnum, type Parsed, type Rule, reported, text, time } from '../schema.ts';
+import { copyStatuses } from './secret-copies.ts';
 
 /** Delays an object's deletion until its user or role has been removed from etcd. */
 export const accessFinalizer = 'etcd-ts.dev/access';
@@ -53,6 +54,7 @@ export const declaredStatus = reported('Whether etcd matches the spec.', {
   connectionSecret: text(
     'The Secret with all that the user needs to connect; absent for roles.',
   ).exactOptional(),
+  secretCopies: copyStatuses.exactOptional(),
   clusterID: text(
     "The cluster in which the user's login was last checked; absent for roles.",
   ).exactOptional(),

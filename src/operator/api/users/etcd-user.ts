@@ -13,6 +13,7 @@ import {
   nameInEtcd,
   statusOfDeclared,
 } from './declared-access.ts';
+import { secretCopies } from './secret-copies.ts';
 
 export const userKind = 'EtcdUser';
 export const userPlural = 'etcdusers';
@@ -42,8 +43,9 @@ const userSpec = withRules(
       })
       .describe(passwordDescription)
       .optional(),
+    secretCopies: secretCopies.exactOptional(),
     secretTemplate: object(
-      'Metadata for the connection Secret, such as for a tool that copies it to other namespaces.',
+      'Metadata for the connection Secret. Its copies do not get it.',
       metadataFields(),
     ).exactOptional(),
   }),

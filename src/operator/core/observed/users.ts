@@ -61,7 +61,12 @@ export type SecretSource = {
 };
 
 /** One mutation. All are safe to repeat, and none disturbs a member. */
-export type AccessChange =
+export type AccessChange = Mutation & {
+  /** The certificates that this user has had until now are revoked first. */
+  readonly endsCertificatesOf?: string;
+};
+
+type Mutation =
   | { readonly do: 'make-secret'; readonly user: string; readonly secret: SecretSource }
   | { readonly do: 'add-role' | 'delete-role'; readonly role: string }
   | {

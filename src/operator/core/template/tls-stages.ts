@@ -89,7 +89,11 @@ export function wantedStage({ spec }: EtcdCluster, port: TlsPort): TlsStage {
  */
 function namesHttps(input: StepInput, next: TlsStage): boolean {
   const { spec, status } = input.cluster;
-  const wantsTls = next === 'both' ? spec.tls?.client !== undefined : next === 'tls';
+  const { client } = spec.tls ?? {};
+  const isWanted = client !== undefined && !client.keepsHttpAddresses;
+  const wantsTls = next === 'both' ? isWanted : next === 'tls';
+  // A restore learns the scheme from its backup. No client has been given the other one yet.
+  if (client?.isDefault && !status?.clusterID) return wantsTls;
   const [goal, other] = wantsTls ? (['tls', 'plain'] as const) : (['plain', 'tls'] as const);
   const stages = stagesOf(input, 'client');
   const namesOther = status?.endpoints.client.startsWith(wantsTls ? 'http:' : 'https:') === true;

@@ -7,10 +7,11 @@ import type {
   V1JobSpec,
 } from '@kubernetes/client-node';
 import { unencryptedVariable } from '../../../base/reports/backup-site.ts';
-import { protections, protectionsVariable } from '../../../base/reports/protections.ts';
+import { protectionsVariable, recordOf } from '../../../base/reports/protections.ts';
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import { apiVersion, type EtcdCluster } from '../../api/etcd-cluster.ts';
+import { ownEndpoints } from '../../core/client-tls.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { destinationAccess, siteEnv } from '../../resources/destination-access.ts';
 import { annotationKeys } from '../../resources/labels.ts';
@@ -172,8 +173,12 @@ function writerPod(
   // A schedule must go on saving after its encryption is removed.
   const isPlain = encryption === undefined && mayLackKey !== true;
   const plain = isPlain ? [{ name: unencryptedVariable, value: 'true' }] : [];
-  const isClosed = source.cluster.status?.network?.startedEmpty === true;
-  const record = isClosed ? [{ name: protectionsVariable, value: protections.networkPolicy }] : [];
+  const { network, defaultClientTLS } = source.cluster.status ?? {};
+  const value = recordOf({
+    networkPolicy: network?.startedEmpty === true,
+    https: defaultClientTLS === 'Advertised',
+  });
+  const record = value ? [{ name: protectionsVariable, value }] : [];
   const target = [...place.flags, ...place.writeFlags, place.location].map(literal);
   return backupPod(source.cluster, place, {
     ...work,
@@ -198,7 +203,7 @@ function writerPod(
  * member matters most.
  */
 function accessTo({ cluster, password }: BackupSource) {
-  const { client = '', members = [], secret } = cluster.status?.endpoints ?? {};
+  const { client = '', members = [], secret } = ownEndpoints(cluster);
   const variable = (name: string, value: string): V1EnvVar => ({ name: `ETCDCTL_${name}`, value });
   const isSecured = secret !== undefined;
   const volume = { name: 'client-tls' };

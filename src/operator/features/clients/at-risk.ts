@@ -87,9 +87,11 @@ function loginRisk(group: ClientGroup, input: RiskInput): Risk | undefined {
   return group.lacksUser && !isDeclared ? 'UnknownUser' : undefined;
 }
 
-function transportRisk({ usesTls, certificate }: ClientGroup, input: RiskInput): Risk | undefined {
+function transportRisk(group: ClientGroup, input: RiskInput): Risk | undefined {
+  const { usesTls, certificate, hasLogin } = group;
   const wanted = input.spec.tls?.client;
   if (wanted === undefined) return usesTls ? 'TLS' : undefined;
+  if (!usesTls && wanted.isDefault) return hasLogin ? 'PlaintextLogin' : undefined;
   if (!usesTls) return 'Plaintext';
   if (!wanted.clientCertAuth) return undefined;
   return certificate === undefined ? 'NoCertificate' : certificateRisk(certificate, input);
@@ -112,7 +114,11 @@ function certificateRisk(certificate: ClientCertificate, input: RiskInput): Risk
 function entriesOf(group: ClientGroup, reason: Risk): ClientAtRisk[] {
   const { certificate } = group;
   const expires = certificate && isoSeconds(dateOf(certificate.notAfterSeconds).getTime());
-  return clientsIn(group).map((client) => ({ reason, ...client, ...(expires && { expires }) }));
+  // A password that comes from the member's own pod or machine has crossed no network.
+  const isExposed = ({ address }: ConnectedClient) => !/^(127\.|::1$)/.test(address);
+  return clientsIn(group)
+    .filter((client) => reason !== 'PlaintextLogin' || isExposed(client))
+    .map((client) => ({ reason, ...client, ...(expires && { expires }) }));
 }
 
 /** A client chooses its name, and a member may run any image, so neither's text is trusted. */
@@ -138,6 +144,10 @@ const sentences: Readonly<Record<Risk, readonly [problem: string, advice: string
   Plaintext: [
     'use plaintext',
     'Switch them to https; only spec.tls.client.allowPlaintext keeps plaintext open',
+  ],
+  PlaintextLogin: [
+    'log in over plaintext',
+    'Switch them to https, with the CA in ca.crt. If their Secret names http, set spec.tls.client.allowPlaintext',
   ],
   TLS: ['use TLS, which the spec turns off', 'Switch them to http'],
   NoCertificate: [

@@ -69,8 +69,8 @@ const nameAndTime = oncePer(({ raw }: X509Certificate): (readonly [string, numbe
 /** Only reports: no operation waits for it. Clients that are not at risk never change the status. */
 export const clients: Feature = {
   reports: [report],
-  // Clients come and go without waking a pass. An outdated certificate may stay for months, which
-  // must not cost a whole fleet its rest.
+  // Clients come and go without waking a pass. An outdated certificate or address may stay for
+  // months, which must not cost a whole fleet its rest.
   polls: (_, { clientsAtRisk = [] }) =>
-    clientsAtRisk.some(({ reason }) => !reason.startsWith('Certificate')),
+    clientsAtRisk.some(({ reason }) => !/^(Certificate|PlaintextLogin)/.test(reason)),
 };

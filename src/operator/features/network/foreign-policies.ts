@@ -21,7 +21,13 @@ export function foreignPoliciesOf(
         .flatMap((name) => allowedPeers([policy], 'ingress', { name, number: ports[name] }))
         .some((peer) => !peer.ipBlock && coversNamespace(peer, cluster.metadata.namespace));
       const hasRules = (policy.spec?.ingress ?? []).length > 0;
-      return { name: policy.metadata?.name ?? '', onlyAdds: hasRules && !admitsNamespace };
+      const clients = allowedPeers([policy], 'ingress', { name: 'client', number: ports.client });
+      const name = policy.metadata?.name ?? '';
+      return {
+        name,
+        onlyAdds: hasRules && !admitsNamespace,
+        ...(clients.length > 0 && { clients }),
+      };
     });
 }
 

@@ -1,3 +1,5 @@
+import type { Peer } from './policy-rules.ts';
+
 declare module '../../core/observed.ts' {
   interface Observed {
     /** Undefined if the namespace's NetworkPolicies are not known. */
@@ -13,4 +15,6 @@ export type ForeignPolicy = {
    * members could not run under it alone, so it is meant as an addition and not as a restriction.
    */
   readonly onlyAdds: boolean;
+  /** The peers that it admits to the client port. */
+  readonly clients?: readonly Peer[];
 };

@@ -1,6 +1,7 @@
-import { hasProtection, protections } from '../../../base/reports/protections.ts';
+import { hasProtection, type Protection, recordOf } from '../../../base/reports/protections.ts';
 import { volumeNamed } from '../../core/action.ts';
 import { bootstrapSource } from '../../core/active-restore.ts';
+import { clientDefaultOf } from '../../core/client-tls.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 import { annotationKeys } from '../../resources/labels.ts';
@@ -10,16 +11,24 @@ import { annotationKeys } from '../../resources/labels.ts';
  * have clients in other namespaces already. The answer is final once the cluster has formed. The
  * status, the peer Service and the claims all record it, and any of them is enough.
  */
-export function hasStartedEmpty({ cluster, observed, settings, state }: PlanInput): boolean {
+export function hasStartedEmpty(input: PlanInput): boolean {
+  const isOnService = input.observed.objects.some(
+    ({ content }) => content?.metadata?.annotations?.[annotationKeys.startedEmpty] === 'true',
+  );
+  const isReported = input.cluster.status?.network?.startedEmpty ?? (isOnService || undefined);
+  return hasStartedWith(input, 'networkPolicy', isReported);
+}
+
+/** The same for any default. `isReported` is undefined if only the claims can tell. */
+export function hasStartedWith(
+  { cluster, observed, settings, state }: PlanInput,
+  protection: Protection,
+  isReported: boolean | undefined,
+): boolean {
   const { spec, status } = cluster;
   const isMarked = (volume: { readonly protections?: string | undefined }): boolean =>
-    hasProtection(volume.protections, 'networkPolicy');
-  const isRecorded =
-    status?.network?.startedEmpty ??
-    (observed.volumes.some(isMarked) ||
-      observed.objects.some(
-        ({ content }) => content?.metadata?.annotations?.[annotationKeys.startedEmpty] === 'true',
-      ));
+    hasProtection(volume.protections, protection);
+  const isRecorded = isReported ?? observed.volumes.some(isMarked);
   if (!settings.runsInPod || status?.clusterID) return isRecorded;
   if (!state.hasFormed && observed.workloads.length === 0) {
     const earlier = [...observed.keptVolumes, ...observed.volumes.filter(({ origin }) => origin)];
@@ -29,7 +38,7 @@ export function hasStartedEmpty({ cluster, observed, settings, state }: PlanInpu
   }
   if (bootstrapSource(cluster) === undefined || spec.restore) return isRecorded;
   const founder = observed.pods.find(({ restored }) => restored?.backup !== undefined);
-  return founder ? hasProtection(founder.restoredProtections, 'networkPolicy') : isRecorded;
+  return founder ? hasProtection(founder.restoredProtections, protection) : isRecorded;
 }
 
 /** Claims outlive the EtcdCluster, and tell its successor which defaults their data had. */
@@ -37,10 +46,11 @@ export const recordProtections = subReconciler(
   { order: 'Volumes', needs: ['disks'], isUnreported: true },
   (input) => {
     if (!input.settings.runsInPod) return proceed;
-    const wanted = hasStartedEmpty(input) ? protections.networkPolicy : '';
+    const https = clientDefaultOf(input.cluster) === 'Advertised';
+    const wanted = recordOf({ networkPolicy: hasStartedEmpty(input), https });
     const actions = input.observed.volumes
       .filter((one) => one.protections !== undefined && !one.isRetained && one.state !== 'deleting')
-      .filter((one) => hasProtection(one.protections, 'networkPolicy') !== (wanted !== ''))
+      .filter((one) => one.protections !== wanted)
       .map((one) => ({ kind: 'mark-volume', ...volumeNamed(one), protections: wanted }) as const)
       .filter((action) => !isBackingOff(input, action));
     return act('TrackingVolumes', actions);

@@ -3,6 +3,7 @@
 import { needsRootLogin, rootSecret } from '../../api/cluster/users.ts';
 import { event } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
+import { ownEndpoints } from '../../core/client-tls.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 import { isRollingOut, lastGoodOf } from '../../core/template/last-good.ts';
@@ -45,7 +46,7 @@ export function followerPlan(input: PlanInput): FollowerPlan | undefined {
   const { replica } = cluster.spec;
   const role = roleOf(input);
   if (!replica || !isWanted(input) || (role !== 'Replica' && role !== 'Promoted')) return undefined;
-  const { client = '', members = [], secret } = cluster.status?.endpoints ?? {};
+  const { client = '', members = [], secret } = ownEndpoints(cluster);
   if (client === '' || formedClusterId(cluster) === '') return undefined;
   const { name, key } = rootSecret(cluster);
   // A new template reaches the follower last, so that a bad one does not stop the copying.

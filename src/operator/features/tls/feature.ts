@@ -2,8 +2,9 @@ import type { Remedy } from '../../api/cluster/remedies.ts';
 import { replaceCaAnnotation } from '../../api/cluster/tls.ts';
 import { warn } from '../../api/cluster/warnings.ts';
 import { type BareCondition, conditionIn, isoSeconds } from '../../api/conditions.ts';
-import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import type { EtcdCluster, EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
+import { clientDefaultOf } from '../../core/client-tls.ts';
 import { isUnmet } from '../../core/conditions.ts';
 import { isStuckTerminating } from '../../core/pod-state.ts';
 import { haltReasonOf } from '../../core/state.ts';
@@ -13,6 +14,7 @@ import { persistentWarning } from '../../core/warnings.ts';
 import type { Feature } from '../../feature.ts';
 import { tlsText } from '../../resources/tls-flags.ts';
 import { clientAuthorities } from './awaited-clients.ts';
+import { plaintextPasswords, withDefaultClients } from './default-clients.ts';
 import { markVolumes, openPeerPort, openPortWarning, withDefaultPeers } from './default-peers.ts';
 import { tlsIo } from './io/tls-io.ts';
 import type { RotationStep } from './rotation.ts';
@@ -33,6 +35,7 @@ const report: Reporter = (input, _, soFar) => {
     status: {
       tlsStages: tlsStagesOf(input, soFar.clusterID),
       tlsAuthorities: authoritiesOf(input),
+      defaultClientTLS: clientDefaultOf(input.cluster),
       ...(unusedMs !== undefined && { oldAuthorityUnusedSince: isoSeconds(unusedMs) }),
     },
     conditions: [tlsReady(input)],
@@ -119,7 +122,7 @@ function portsVerdict(input: PlanInput): BareCondition {
 
 function settledVerdict(input: PlanInput, ports: string): BareCondition {
   const { cluster } = input;
-  if (wantedStage(cluster, 'client') !== 'both') {
+  if (!asksForPlaintext(cluster)) {
     const open = openPortWarning(input);
     return open
       ? { type, status: 'True', reason: 'PeerPortOpen', message: `${ports}; ${open.message}` }
@@ -167,8 +170,13 @@ function restartNotices(input: PlanInput): readonly Action[] {
     : [];
 }
 
+/** The default accepts plaintext for good, and the status names the clients that log in over it. */
+function asksForPlaintext({ spec }: EtcdCluster): boolean {
+  return spec.tls?.client?.allowPlaintext === true && !spec.tls.client.isDefault;
+}
+
 function plaintextWarning({ cluster }: PlanInput): string | undefined {
-  if (wantedStage(cluster, 'client') !== 'both') return undefined;
+  if (!asksForPlaintext(cluster)) return undefined;
   return (
     'spec.tls.client.allowPlaintext lets anyone connect without encryption or a certificate: ' +
     'remove it once all applications use https'
@@ -267,10 +275,10 @@ function reconnection({ cluster, state, settings }: PlanInput): readonly Remedy[
 }
 
 export const tls: Feature = {
-  applyDefaults: withDefaultPeers,
+  applyDefaults: (input) => withDefaultClients(withDefaultPeers(input)),
   subReconcilers: [ensureCertificates, deliverCertificates, markVolumes],
   requests: [awaitCertificates, changePeerUrls],
-  reports: [report, openPeerPort],
+  reports: [report, openPeerPort, plaintextPasswords],
   // Clients come and go without waking a pass, and a rotation waits for them.
   polls: (_, status) =>
     isUnmet(status, type) ||

@@ -37,6 +37,8 @@ export type CertificateInput = ObservedTls & {
   readonly pods?: readonly ObservedPod[];
   /** The IDs of the connected clients' CAs; absent if that of any client is unknown. */
   readonly clientAuthorities?: readonly string[] | undefined;
+  /** When the certificates of each user were last revoked, in seconds. */
+  readonly revocations?: ReadonlyMap<string, number>;
   readonly secretSyncMs?: number | undefined;
   readonly nowMs: number;
 };
@@ -130,11 +132,8 @@ function planOf(input: CertificateInput, port: TlsPort, spec: PortTls): OnePlan 
       `${caIds(withdrawn)[0]}: supply another CA; until then the members keep their files`;
     return { requests, problem: { reason: 'AuthorityWithdrawn', message } };
   }
-  const wanted = mounted.map(
-    ({ name }, at): DesiredSecret => ({
-      ...tlsSecret(secrets, name),
-      leaf: sources.leaves[at] ?? { kind: 'none' },
-    }),
+  const wanted = mounted.map(({ name }, at) =>
+    desiredSecret(input, port, name, sources.leaves[at] ?? { kind: 'none' }),
   );
   const users = port === 'client' ? userSecrets(input, sources.leaves[0]) : [];
   const settleMs = Math.min(Math.max(spec.durationMs / 100, secretSyncMs), settleMsMax);
@@ -174,10 +173,24 @@ function userSecrets(input: CertificateInput, leaf: PairPlan | undefined): Desir
   if (leaf?.kind !== 'issue') return [];
   return (input.users?.wanted ?? [])
     .filter(({ secretName }) => userProblem(input, secretName) === undefined)
-    .map(({ secretName: name, userName: commonName }) => ({
-      ...tlsSecret(input.secrets, name),
-      leaf: { ...leaf, order: { ...leaf.order, commonName, hosts: [] } },
-    }));
+    .map(({ secretName, userName: commonName }) => {
+      const order = { ...leaf.order, commonName, hosts: [] };
+      return desiredSecret(input, 'client', secretName, { ...leaf, order });
+    });
+}
+
+/** A new certificate is not backdated past a revocation of its name, or members would refuse it. */
+function desiredSecret(
+  { secrets, revocations }: CertificateInput,
+  port: TlsPort,
+  name: string,
+  leaf: PairPlan,
+): DesiredSecret {
+  const secret = { ...tlsSecret(secrets, name), leaf };
+  if (port !== 'client' || leaf.kind !== 'issue') return secret;
+  const revokedBeforeMs = 1_000 * (revocations?.get(leaf.order.commonName ?? '') ?? -Infinity);
+  const order = { ...leaf.order, notBeforeMs: Math.max(leaf.order.notBeforeMs, revokedBeforeMs) };
+  return { ...secret, leaf: { ...leaf, order }, revokedBeforeMs };
 }
 
 function userProblem(input: CertificateInput, name: string): Cause | undefined {

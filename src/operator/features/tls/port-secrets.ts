@@ -22,7 +22,11 @@ import {
 import { caId, caIds, type Trust } from './trust-record.ts';
 
 /** A Secret, and the certificate that it should have now. */
-export type DesiredSecret = TlsSecret & { readonly leaf: PairPlan };
+export type DesiredSecret = TlsSecret & {
+  readonly leaf: PairPlan;
+  /** Members refuse a certificate with this name that became valid earlier. */
+  readonly revokedBeforeMs?: number;
+};
 
 export type PortPlan = {
   readonly writes: readonly SecretPlan[];
@@ -187,13 +191,14 @@ function stateOf(wanted: DesiredSecret, known: readonly X509Certificate[], nowMs
   };
 }
 
-function isLeafDue({ leaf, pair, chain, own, recipe }: State, validUntilMs: number): boolean {
+function isLeafDue(state: State, validUntilMs: number): boolean {
+  const { leaf, pair, chain, own, recipe, revokedBeforeMs = -Infinity } = state;
   if (leaf.kind === 'none') return pair.certificate !== '';
   if (leaf.kind === 'given') {
     return pair.certificate !== leaf.certificate || pair.key !== leaf.key;
   }
   if (recipe !== recipeOf(leaf) || validUntilMs >= (own?.validToDate.getTime() ?? 0)) return true;
-  return !isTrusted(chain, signerOf(leaf));
+  return (own?.validFromDate.getTime() ?? 0) < revokedBeforeMs || !isTrusted(chain, signerOf(leaf));
 }
 
 /** Whether every party that trusts the current certificate will also trust the next one. */

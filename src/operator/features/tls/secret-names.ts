@@ -1,4 +1,9 @@
-import { defaultPeerTls, type PortTls, type TlsPort } from '../../api/cluster/tls.ts';
+import {
+  defaultClientTls,
+  defaultPeerTls,
+  type PortTls,
+  type TlsPort,
+} from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import {
   caSecretName,
@@ -29,14 +34,35 @@ export function withPeerTls<Cluster extends EtcdCluster>(
   cluster: Cluster,
   peer = defaultPeerTls,
 ): Cluster {
-  if (!isPeerUnspecified(cluster)) return cluster;
-  const { clusterDomain, client } = cluster.spec.tls ?? {};
-  return { ...cluster, spec: { ...cluster.spec, tls: { clusterDomain, client, peer } } };
+  return isPeerUnspecified(cluster) ? withPorts(cluster, { peer }) : cluster;
 }
 
-/** The same if the status shows that it applies, for programs that do not observe the members. */
-export function withRecordedPeerTls<Cluster extends EtcdCluster>(cluster: Cluster): Cluster {
-  return (cluster.status?.tlsStages?.peer ?? 'plain') === 'plain' ? cluster : withPeerTls(cluster);
+/** Whether the manifest leaves client TLS to the operator (default-clients.ts). */
+export function isClientUnspecified({ spec: { tls } }: EtcdCluster): boolean {
+  return tls?.client === undefined && !tls?.isClientDisabled;
+}
+
+/** The cluster as it is once that default applies. */
+export function withClientTls<Cluster extends EtcdCluster>(
+  cluster: Cluster,
+  namesHttps: boolean,
+): Cluster {
+  const client = { ...defaultClientTls, ...(!namesHttps && { keepsHttpAddresses: true as const }) };
+  return isClientUnspecified(cluster) ? withPorts(cluster, { client }) : cluster;
+}
+
+function withPorts<Cluster extends EtcdCluster>(
+  cluster: Cluster,
+  ports: Partial<Record<TlsPort, PortTls>>,
+): Cluster {
+  return { ...cluster, spec: { ...cluster.spec, tls: { ...cluster.spec.tls, ...ports } } };
+}
+
+/** The cluster with the defaults that its status shows, for programs that observe no member. */
+export function withRecordedTls<Cluster extends EtcdCluster>(given: Cluster): Cluster {
+  const { tlsStages, defaultClientTLS } = given.status ?? {};
+  const cluster = (tlsStages?.peer ?? 'plain') === 'plain' ? given : withPeerTls(given);
+  return defaultClientTLS ? withClientTls(cluster, defaultClientTLS === 'Advertised') : cluster;
 }
 
 export function securedPorts({ spec }: EtcdCluster): readonly (readonly [TlsPort, PortTls])[] {
@@ -57,11 +83,12 @@ export function sourceSecrets(cluster: EtcdCluster, port: TlsPort): readonly str
 
 /**
  * The Secrets to observe, which is empty for a cluster that wants no TLS. Only the pass knows
- * whether the default applies, so its Secrets are among them. While any member still uses TLS, the
+ * whether the defaults apply, so their Secrets are among them. While any member still uses TLS, the
  * operator needs the mounted Secrets to reach or recreate it, whatever the spec says now.
  */
 export function secretNames(given: EtcdCluster, hasSecuredMembers: boolean): readonly string[] {
-  const cluster = withPeerTls(given);
+  const mayBegin = !given.status?.clusterID && (given.spec.auth?.enabled || hasSecuredMembers);
+  const cluster = withPeerTls(mayBegin ? withClientTls(given, true) : withRecordedTls(given));
   const names = securedPorts(cluster).flatMap(([port]) => [
     ...mountedSecrets(cluster, port).map(({ name }) => name),
     ...sourceSecrets(cluster, port),

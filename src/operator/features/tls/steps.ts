@@ -17,6 +17,7 @@ import {
 import { hasCertificates } from '../../core/template/tls-stages.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { externalHosts } from '../network/service.ts';
+import { revocationsOf } from '../users/revocations.ts';
 import { clientAuthorities } from './awaited-clients.ts';
 import { planCertificates } from './plan-certificates.ts';
 import { securedPorts } from './secret-names.ts';
@@ -123,6 +124,7 @@ export const certificatesOf = oncePer((input: PlanInput) => {
     nowMs,
     externalHosts: hosts,
     pods: observed.pods,
+    revocations: revocationsOf(cluster, observed.access?.found),
     secretSyncMs: settings.secretSyncMs,
     clientAuthorities: cluster.spec.tls?.client?.awaitClients && clientAuthorities(input).known,
   });

@@ -1,6 +1,7 @@
 import { rootSecret, rootUser } from '../../api/cluster/users.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { type ObservedAccess, passwordId, requiresAuth } from '../../core/observed/users.ts';
+import { reportedRevocations } from './revocations.ts';
 
 /**
  * Records what etcd last said of authentication. Removing `spec.auth` leaves it on, and only this
@@ -21,7 +22,12 @@ export function authStatus(
   // A status that was lost must not hide that root's Secret has another password than etcd.
   const isWrong = enabled && rootPasswordState(cluster, access)?.kind === 'other';
   const secret = known ?? (auth?.enabled || isWrong ? name : undefined);
-  return { enabled, ...(secret && { rootSecret: secret }) };
+  const revokedCertificates = reportedRevocations(cluster, access?.found);
+  return {
+    enabled,
+    ...(secret && { rootSecret: secret }),
+    ...(revokedCertificates.length > 0 && { revokedCertificates }),
+  };
 }
 
 /** Whether etcd accepts the password in root's Secret; undefined if that cannot be checked now. */

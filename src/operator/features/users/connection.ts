@@ -5,6 +5,7 @@ import type { Observed } from '../../core/observed.ts';
 import { readCertificates } from '../../resources/certificate-text.ts';
 import { tlsFiles } from '../../resources/tls-names.ts';
 import { type DesiredUser, desiredAccess } from './desired-access.ts';
+import { revocationsOf } from './revocations.ts';
 
 /** The inputs that determine whether the client ports use TLS. */
 export type ClientPorts = Pick<Observed, 'tls' | 'workloads'>;
@@ -31,19 +32,31 @@ export function connectionsOf(
   const url = URL.parse(endpoints);
   if (url === null) return [];
   const { users } = desiredAccess(cluster, [], access.users);
+  const revoked = revocationsOf(cluster, access.found);
   return users.flatMap((wanted) => {
     const { by: user, name: username, secret } = wanted;
     if (user === undefined || user.metadata.isBeingDeleted) return [];
+    const files = tlsTexts(cluster, ports, wanted, users);
     const texts: Texts = {
       ...{ endpoints, host: url.hostname, port: url.port, username },
       password: secret === undefined ? null : passwordOf(wanted),
-      ...tlsTexts(cluster, ports, wanted, users),
+      ...(secret === undefined ? unlessRevoked(files, revoked.get(username)) : files),
     };
     const isComplete =
       access.found?.users.has(username) === true && !Object.values(texts).includes(undefined);
-    const secretName = `${cluster.metadata.name}-${user.metadata.name}-connection`;
-    return [{ user, secretName, texts, isComplete }];
+    return [{ user, secretName: connectionSecretName(user), texts, isComplete }];
   });
+}
+
+export function connectionSecretName({ clusterRef, metadata }: EtcdUser): string {
+  return `${clusterRef}-${metadata.name}-connection`;
+}
+
+/** A later user of a name waits for a certificate of its own. */
+function unlessRevoked(texts: Texts, beforeSeconds = 0): Texts {
+  const [own] = readCertificates(texts[tlsFiles.certificate] ?? '');
+  if (own === undefined || own.validFromDate.getTime() >= beforeSeconds * 1_000) return texts;
+  return { ...texts, [tlsFiles.certificate]: undefined, [tlsFiles.key]: undefined };
 }
 
 function tlsTexts(

@@ -8,6 +8,7 @@ import {
 } from '../../api/cluster/users.ts';
 import type { Cause } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { accessFinalizer } from '../../api/users/declared-access.ts';
 import type { EtcdRole } from '../../api/users/etcd-role.ts';
 import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { Permission, SecretSource } from '../../core/observed/users.ts';
@@ -112,14 +113,22 @@ export function operatorSecret({ metadata }: EtcdCluster): SecretSource {
   return { name: `${metadata.name}-operator-user`, key: 'password', isOurs: true };
 }
 
-/** An object that is being deleted gives way to one that stays. */
+/** A certificate must end with its EtcdUser, so that user is deleted before a successor gets it. */
+function givesWay(one: Declared): boolean {
+  const { isBeingDeleted, finalizers } = one.metadata;
+  const hasCertificate = one.kind === 'EtcdUser' && one.passwordSecretRef === undefined;
+  const endsItsUser = one.reclaimPolicy === 'Delete' && finalizers.includes(accessFinalizer);
+  return isBeingDeleted && !(hasCertificate && endsItsUser);
+}
+
+/** As a rule, an object that is being deleted gives way to one that stays. */
 function chosen<T extends Declared>(
   objects: readonly T[],
   nameOf: (object: T) => string,
   idle: Map<string, Cause>,
 ): readonly T[] {
-  const rank = ({ metadata }: T): string =>
-    `${Number(metadata.isBeingDeleted)} ${metadata.createdAt} ${metadata.name}`;
+  const rank = (one: T): string =>
+    `${Number(givesWay(one))} ${one.metadata.createdAt} ${one.metadata.name}`;
   const sorted = [...objects].sort((a, b) => (rank(a) < rank(b) ? -1 : 1));
   const first = new Map<string, T>();
   for (const object of sorted) {

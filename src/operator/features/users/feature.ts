@@ -101,6 +101,10 @@ export const users: Feature = {
   polls: ({ cluster, observed }, status) =>
     isUnmet(status, 'AuthReady') ||
     [...(observed.access?.passwords.values() ?? [])].some(({ kind }) => kind !== 'current') ||
+    // A namespace's consent to a copy wakes no pass.
+    (observed.access?.users ?? []).some(({ status: own }) =>
+      own?.secretCopies?.some(({ state }) => state !== 'Delivered'),
+    ) ||
     // A failover needs a valid token. Only etcd's default one outlasts a rest.
     ['auth-token', 'auth-token-ttl'].some(
       (flag) => optionValue(cluster.spec.etcdOptions, flag) !== undefined,

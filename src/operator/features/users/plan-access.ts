@@ -12,6 +12,7 @@ import {
 } from '../../core/observed/users.ts';
 import { kubectlAdvice } from '../../resources/pod-settings.ts';
 import { type DesiredRole, type DesiredUser, desiredAccess } from './desired-access.ts';
+import { revocationChanges } from './revocations.ts';
 import { UserRecord } from './user-record.ts';
 
 /** The difference between one declared object and its state in etcd. */
@@ -45,8 +46,9 @@ export function planAccess(
   const howToCreate = ({ name, key }: SecretSource) => advice.createSecret(cluster, name, key);
   const gapOf = (user: DesiredUser): AccessDiff => gapOfUser(user, access, howToCreate);
   const record = found && access.hasAllUsers ? new UserRecord(found) : undefined;
+  const revoked = record && found && revocationChanges(cluster, found, wanted.users);
   const removed: AccessDiff = {
-    changes: record?.deletions(wanted.users) ?? [],
+    changes: [...(revoked?.additions ?? []), ...(record?.deletions(wanted.users) ?? [])],
     problem: undefined,
   };
   const own = joined([removed, ...wanted.users.filter(({ by }) => by === undefined).map(gapOf)]);
@@ -75,7 +77,9 @@ export function planAccess(
   const isOpen = (change: AccessChange): boolean => !refused.has(changeId(change));
   const first = toSwitch?.do === 'disable' ? [toSwitch] : own.changes;
   const others = grantsFirst([...declared.values()], found);
-  const next = [...first, ...entries, ...others, ...removals].find(isOpen);
+  const next = [...first, ...entries, ...others, ...removals, ...(revoked?.removals ?? [])].find(
+    isOpen,
+  );
   const mayEnable = own.changes.length === 0 && whole.problem === undefined;
   const last = toSwitch !== undefined && mayEnable && isOpen(toSwitch) ? toSwitch : undefined;
   return { change: next ?? last, own: whole, declared };
@@ -160,7 +164,8 @@ function gapOfUser(
   const state = secret && (passwords.get(passwordId(name, secret)) ?? { kind: 'missing' });
   if (by?.metadata.isBeingDeleted === true) {
     const isLeaving = found?.users.has(name) === true && by.reclaimPolicy === 'Delete';
-    return { changes: isLeaving ? [{ do: 'delete-user', user: name }] : [], problem: undefined };
+    const deletion = { do: 'delete-user', user: name, endsCertificatesOf: name } as const;
+    return { changes: isLeaving ? [deletion] : [], problem: undefined };
   }
   if (secret?.isOurs === true && state?.kind === 'missing' && mayMake(user, found)) {
     return { changes: [{ do: 'make-secret', user: name, secret }], problem: undefined };
@@ -203,7 +208,8 @@ function changesOfUser(
     state?.kind === 'refused' ||
     (mayHaveOldPassword && found.hasPassword?.get(name)) ||
     (by?.status?.login ?? login) !== login;
-  if (hasLoginChanged && isUsable) return [{ do: 'delete-user', user: name }];
+  if (hasLoginChanged && isUsable)
+    return [{ do: 'delete-user', user: name, ...(secret && { endsCertificatesOf: name }) }];
   const missing = roles.filter((role) => !present.includes(role));
   const extra = by === undefined ? [] : present.filter((role) => !roles.includes(role));
   return [

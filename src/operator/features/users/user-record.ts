@@ -4,7 +4,7 @@
  * is a role that no user has, with one permission for each name, so it takes no key and no revision
  * from applications. A standby records every name that it declares, and its follower copies none.
  */
-import { entryPrefixes } from '../../../base/reports/reserved-users.ts';
+import { entryPrefixes, maybeRevocation } from '../../../base/reports/reserved-users.ts';
 import { isReplica, replicaStatusOf } from '../../api/cluster/replica.ts';
 import { userRecordRole as role } from '../../api/cluster/users.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
@@ -21,7 +21,9 @@ export function recordedUsers(permissions: readonly Permission[] = []): readonly
 
 /** Such as `user app`. */
 export function describeEntry(permission: Permission): string {
-  const [entry = ''] = entriesIn([permission]);
+  const entry = entryOf(permission);
+  const revocation = maybeRevocation(entry);
+  if (revocation) return `a revocation of the certificates of user ${revocation.user}`;
   const isRole = [entryPrefixes.role, entryPrefixes.deletedRole].some((one) =>
     entry.startsWith(one),
   );
@@ -31,8 +33,7 @@ export function describeEntry(permission: Permission): string {
 
 function entriesIn(permissions: readonly Permission[] = []): readonly string[] {
   return permissions
-    .filter(({ rangeEnd }) => rangeEnd === '')
-    .map(({ key }) => Buffer.from(key, 'latin1').toString())
+    .map(entryOf)
     .filter((entry) => Object.values(entryPrefixes).some((one) => entry.startsWith(one)));
 }
 
@@ -51,8 +52,9 @@ export class UserRecord {
     if (by === undefined) return [];
     const entry = prefix + name;
     const isGone = by.metadata.isBeingDeleted && !this.#found.users.has(name);
-    if (by.reclaimPolicy === 'Retain' || isGone)
+    if (by.reclaimPolicy === 'Retain')
       return this.#entries.has(entry) ? [this.#removal(entry)] : [];
+    if (isGone) return this.#entries.has(entry) ? [lastChangeOf(name)] : [];
     return this.#entries.has(entry) || by.metadata.isBeingDeleted ? [] : [this.#addition(entry)];
   }
 
@@ -91,7 +93,9 @@ export class UserRecord {
     const declared = new Set(wanted.map(({ name }) => name));
     const left = recordedUsers(this.#found.roles.get(role)).filter((name) => !declared.has(name));
     return left.map((user) =>
-      this.#found.users.has(user) ? { do: 'delete-user', user } : this.#removal(prefix + user),
+      this.#found.users.has(user)
+        ? { do: 'delete-user', user, endsCertificatesOf: user }
+        : lastChangeOf(user),
     );
   }
 
@@ -101,11 +105,22 @@ export class UserRecord {
   }
 
   #removal(entry: string): AccessChange {
-    if (this.#entries.size === 1) return { do: 'delete-role', role };
+    if (this.#found.roles.get(role)?.length === 1) return { do: 'delete-role', role };
     return { do: 'revoke-permission', role, permission: permissionOf(entry) };
   }
 }
 
-function permissionOf(entry: string): Permission {
+/** The user may have gone by hand or in a restore, so its certificates end here at the latest. */
+function lastChangeOf(user: string): AccessChange {
+  const permission = permissionOf(prefix + user);
+  return { do: 'revoke-permission', role, permission, endsCertificatesOf: user };
+}
+
+/** It is empty for a permission that is no entry. */
+export function entryOf({ key, rangeEnd }: Permission): string {
+  return rangeEnd === '' ? Buffer.from(key, 'latin1').toString() : '';
+}
+
+export function permissionOf(entry: string): Permission {
   return { key: Buffer.from(entry).toString('latin1'), rangeEnd: '', access: 'Read' };
 }

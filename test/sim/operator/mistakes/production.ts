@@ -156,8 +156,8 @@ function lackOf(
   const { members, pods, auth } = world;
   if (!world.allVotersRun() || !world.hasSettled || members.length !== 3 || pods.size !== 3)
     return 'there are not three voters';
-  // The peers have TLS by the manifest or by default.
-  const wanted = isSecured ? 'tls,tls' : 'tls,plain';
+  // Both ports have TLS by the manifest or by default, which also lets clients use plaintext.
+  const wanted = isSecured ? 'tls,tls' : 'tls,both';
   if (
     [...pods.values()].some(
       ({ tls }) => `${tls?.peer ?? 'plain'},${tls?.client ?? 'plain'}` !== wanted,

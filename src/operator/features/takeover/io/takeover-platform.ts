@@ -78,6 +78,7 @@ export function withTakeovers(
   const old = new OldInstallation(client, clock);
   return {
     objects: inner.objects,
+    copyClient: inner.copyClient,
     declared: inner.declared.bind(inner),
     mayAct: inner.mayAct.bind(inner),
     writeStatus: inner.writeStatus.bind(inner),

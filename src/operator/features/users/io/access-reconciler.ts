@@ -21,16 +21,19 @@ import type { Declared } from '../parse-declared.ts';
 import { passwordSecret } from '../password-secret.ts';
 import { type AccessPlan, planAccess } from '../plan-access.ts';
 import { checkedClusterId } from '../restored-password.ts';
+import { recording } from '../revocations.ts';
 import { loginProblemOf, userCertificatesOf } from '../user-certificates.ts';
 import { changeAccess, type EtcdAccessChange } from './access-actions.ts';
 import type { AccessObserver } from './access-observer.ts';
 import { ConnectionSecrets, type SecretWriterOptions } from './connection-secrets.ts';
 import { readAuthStatus } from './read-access.ts';
+import { mayExist, SecretCopies, type SecretCopiesOptions } from './secret-copies.ts';
 
-export type AccessReconcilerOptions = SecretWriterOptions & {
-  readonly advice?: Advice;
-  readonly random?: Random;
-};
+export type AccessReconcilerOptions = SecretWriterOptions &
+  SecretCopiesOptions & {
+    readonly advice?: Advice;
+    readonly random?: Random;
+  };
 
 export type ManagedCluster = {
   readonly cluster: EtcdCluster;
@@ -44,6 +47,7 @@ const OWNERS_RETRY_MS = 60_000;
 export class AccessReconciler {
   readonly #options: AccessReconcilerOptions;
   readonly #connections: ConnectionSecrets;
+  readonly #copies: SecretCopies;
   /** When to retry a refused change of owner references. */
   readonly #ownersDueMs = new WeakMap<AccessObserver, number>();
   readonly #pruneGuard = new PruneGuard(resources.secret);
@@ -51,6 +55,7 @@ export class AccessReconciler {
   constructor(options: AccessReconcilerOptions) {
     this.#options = options;
     this.#connections = new ConnectionSecrets(options);
+    this.#copies = new SecretCopies(options);
   }
 
   /** Reads the operator's credentials. Reads nothing for a cluster without users. */
@@ -93,7 +98,8 @@ export class AccessReconciler {
   /** Whether work remains that is done a part in each pass. */
   isBehind({ access }: ManagedCluster): boolean {
     const isEnabled = access.etcd.found?.isEnabled === true;
-    return this.#connections.isBehind || (isEnabled && access.unprovenPasswords().length > 0);
+    const hasSecretsLeft = this.#connections.isBehind || this.#copies.isBehind;
+    return hasSecretsLeft || (isEnabled && access.unprovenPasswords().length > 0);
   }
 
   /** Returns undefined if nothing is declared, and nothing shows that authentication is on. */
@@ -138,8 +144,11 @@ export class AccessReconciler {
     if (member === undefined) throw new Error('no member is available to change users');
     // These changes are harmless until the last one, so a restarted operator can repeat them.
     const first = change.do === 'enable' ? access.unprovenPasswords() : [];
+    const user = change.endsCertificatesOf;
+    const beforeSeconds = Math.floor(clock.wallMs() / 1_000);
+    const revocation = user ? recording({ user, beforeSeconds }, access.etcd.found) : [];
     try {
-      for (const one of [...first, change]) await this.#change(managed, one, member);
+      for (const one of [...first, ...revocation, change]) await this.#change(managed, one, member);
     } catch (error) {
       const message = messageOf(error);
       if (!isRefusal(message)) throw error;
@@ -180,6 +189,7 @@ export class AccessReconciler {
     const connections =
       ports && connectionsOf(cluster, access, ports, managed.access.passwordInEffect);
     if (connections) await this.#connections.write(cluster, connections);
+    await this.#copies.follow(access.users, (user) => this.#connections.dataOf(user));
     const plan = planAccess(cluster, access, this.#options.advice);
     const now = isoSeconds(this.#options.clock.wallMs());
     for (const role of access.roles) await this.#tellOne(role, access, plan, now);
@@ -190,19 +200,29 @@ export class AccessReconciler {
       // A connection Secret that was written earlier outlasts a pass that cannot read its source.
       const isIssued = !incomplete.has(user) || this.#connections.nameFor(user) !== undefined;
       const noLogin = loginProblemOf(cluster, user, certificates, { isRequired, isIssued });
-      const problem = this.#connections.problemOf(user) ?? noLogin;
+      const problem = this.#connections.problemOf(user) ?? noLogin ?? this.#copies.problemOf(user);
       const clusterID = checkedClusterId(cluster, user, access.found);
       await this.#tellOne(user, access, plan, now, problem, clusterID);
     }
   }
 
-  /** Releases the users and roles of a cluster that is missing or being deleted. */
-  async release({ roles, users }: DeclaredAccess): Promise<void> {
+  /**
+   * Releases the users and roles of a cluster that is missing or being deleted. Resolves to whether
+   * a user still has copies of its Secret, which need later checks.
+   */
+  async release({ roles, users }: DeclaredAccess): Promise<boolean> {
     const now = isoSeconds(this.#options.clock.wallMs());
+    await this.#copies.follow(users, () => undefined);
     for (const declared of [...roles, ...users]) {
-      if (declared.metadata.isBeingDeleted) await this.#setFinalizer(declared, false);
+      if (declared.metadata.isBeingDeleted && !this.#hasCopies(declared))
+        await this.#setFinalizer(declared, false);
       else await this.#writeStatus(declared, statusWithoutCluster(declared, now));
     }
+    return users.some((user) => this.#hasCopies(user));
+  }
+
+  #hasCopies(declared: Declared): boolean {
+    return declared.kind === 'EtcdUser' && this.#copies.statusOf(declared).some(mayExist);
   }
 
   async #tellOne(
@@ -213,7 +233,7 @@ export class AccessReconciler {
     noLogin?: Cause,
     clusterID?: string,
   ): Promise<void> {
-    if (canRemoveFinalizer(declared, access, plan))
+    if (canRemoveFinalizer(declared, access, plan) && !this.#hasCopies(declared))
       return await this.#setFinalizer(declared, false);
     if (!declared.metadata.isBeingDeleted) await this.#setFinalizer(declared, true);
     const connectionSecret = this.#connections.nameFor(declared);
@@ -237,11 +257,14 @@ export class AccessReconciler {
     await this.#patch(declared, { metadata: { uid, resourceVersion, finalizers: wanted } });
   }
 
-  async #writeStatus(declared: Declared, status: DeclaredStatus): Promise<boolean> {
+  async #writeStatus(declared: Declared, given: DeclaredStatus): Promise<boolean> {
+    const secretCopies = declared.kind === 'EtcdUser' ? this.#copies.statusOf(declared) : [];
+    const status = { ...given, ...(secretCopies.length > 0 && { secretCopies }) };
     if (contentHash(declared.status) === contentHash(status)) return false;
     const { uid } = declared.metadata;
     // A merge patch keeps omitted fields, so they are cleared explicitly.
-    const whole = { lastDrift: null, login: null, connectionSecret: null, ...status };
+    const cleared = { lastDrift: null, login: null, connectionSecret: null, secretCopies: null };
+    const whole = { ...cleared, ...status };
     return await this.#patch(declared, { metadata: { uid }, status: whole }, 'status');
   }
 

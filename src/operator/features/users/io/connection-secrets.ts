@@ -5,6 +5,8 @@ import type { Cause } from '../../../api/conditions.ts';
 import { apiVersion, type EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { EtcdRole } from '../../../api/users/etcd-role.ts';
 import type { EtcdUser } from '../../../api/users/etcd-user.ts';
+import { connectionKeys } from '../../../api/users/secret-copies.ts';
+import type { SecretData } from '../../../kubernetes-client/copy-client.ts';
 import { type ApiVerbs, SECRET_READ_MS } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import type { Platform } from '../../../platform.ts';
@@ -27,8 +29,8 @@ export type SecretWriterOptions = {
   readonly assertMayAct: () => void;
 };
 
-/** `name` is undefined if the Secret is not as wanted. */
-type Outcome = { readonly name?: string | undefined; readonly problem?: Cause | undefined };
+/** `name` and `data` are absent if the Secret is not as wanted. */
+type Outcome = { readonly name?: string; readonly data?: SecretData; readonly problem?: Cause };
 type Check = Outcome & { readonly hash: string; readonly atMs: number };
 
 class ForeignSecretError extends Error {}
@@ -48,6 +50,11 @@ export class ConnectionSecrets {
   nameFor({ metadata, status }: EtcdRole | EtcdUser): string | undefined {
     const check = this.#checks.get(metadata.uid);
     return check === undefined ? status?.connectionSecret : check.name;
+  }
+
+  /** What the user's Secret had at its last check, without the keys that others have added. */
+  dataOf({ metadata }: EtcdUser): SecretData | undefined {
+    return this.#checks.get(metadata.uid)?.data;
   }
 
   /** Why the user's Secret is missing or outdated. */
@@ -86,7 +93,12 @@ export class ConnectionSecrets {
       const limit = AbortSignal.timeout(SECRET_READ_MS);
       const found = await client.get<V1Secret>(resources.secret, at, limit);
       isRead = true;
-      return { name: await this.#ensure(cluster, wanted, found) };
+      const stored = await this.#ensure(cluster, wanted, found);
+      if (stored === undefined) return {};
+      const own = connectionKeys.flatMap((key) =>
+        stored[key] ? [[key, stored[key]] as const] : [],
+      );
+      return { name: secretName, data: Object.fromEntries(own) };
     } catch (error) {
       const message = `Secret ${secretName} is not written: ${messageOf(error)}`;
       await events.record(user, { type: 'Warning', reason: 'ActionFailed', message });
@@ -98,12 +110,12 @@ export class ConnectionSecrets {
     }
   }
 
-  /** Resolves to the Secret's name if it exists. */
+  /** Resolves to the Secret's data if it exists. A key that was removed is null. */
   async #ensure(
     cluster: EtcdCluster,
     wanted: UserConnection,
     found: V1Secret | undefined,
-  ): Promise<string | undefined> {
+  ): Promise<Readonly<Record<string, string | null | undefined>> | undefined> {
     const { client, assertMayAct } = this.#options;
     const { user, secretName, texts, isComplete } = wanted;
     const { namespace, name, uid } = user.metadata;
@@ -121,7 +133,7 @@ export class ConnectionSecrets {
     const isOwnerRight = found?.metadata?.ownerReferences?.[0]?.uid === ownerReferences[0]?.uid;
     const added = addedChanges(user, found);
     const isAsAdded = Object.keys({ ...added.labels, ...added.annotations }).length === 0;
-    if (changes.length === 0 && isOwnerRight && isAsAdded) return secretName;
+    if (changes.length === 0 && isOwnerRight && isAsAdded) return found?.data ?? {};
     const data = Object.fromEntries(changes);
     const labels = { ...added.labels, ...clusterLabels(cluster) };
     const annotations = { ...added.annotations, [userAnnotation]: name };
@@ -135,7 +147,7 @@ export class ConnectionSecrets {
       const patch = { metadata: { ...metadata, uid: found.metadata?.uid }, data };
       await client.mergePatch(resources.secret, at, patch);
     }
-    return secretName;
+    return { ...found?.data, ...data };
   }
 }
 

@@ -9,6 +9,8 @@ export function usersIo(context: Context): FeatureIo {
   const managed = () => ({ cluster: context.cluster(), access, connections });
   const users = new AccessReconciler({
     ...{ client: platform.objects, events: platform, advice: settings.advice, clock },
+    copyClient: platform.copyClient,
+    log,
     assertMayAct: () => {
       if (!platform.mayAct(context.cluster())) throw new Error('the operator may no longer act');
     },
@@ -28,8 +30,10 @@ export function usersIo(context: Context): FeatureIo {
     async observe(soFar, declared) {
       const found = await users.observe(managed(), declared);
       try {
-        // Outside Kubernetes no pod mounts a connection Secret.
-        const ports = settings.operatorNamespace === undefined ? undefined : soFar;
+        // Outside Kubernetes no pod mounts a connection Secret. Until a cluster has formed, a
+        // restore may still change the scheme of its address.
+        const isDue = settings.operatorNamespace && context.cluster().status?.clusterID;
+        const ports = isDue ? soFar : undefined;
         if (found && !haltReasonOf(context.cluster())) await users.tell(managed(), found, ports);
         return { access: found };
       } catch (error) {

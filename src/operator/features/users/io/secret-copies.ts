@@ -1,0 +1,222 @@
+/**
+ * Keeps the copies of the connection Secrets of one cluster's users. No owner can cross namespaces,
+ * so the user's status is the only list of its copies. A copy is listed there before it is written,
+ * and until it is deleted: a crash leaves no copy that the next operator does not know.
+ */
+import type { Clock } from '../../../../base/clock.ts';
+import type { Log } from '../../../../base/log.ts';
+import { messageOf } from '../../../../base/text/error-text.ts';
+import { inShell } from '../../../../base/text/in-shell.ts';
+import type { Cause } from '../../../api/conditions.ts';
+import type { EtcdUser } from '../../../api/users/etcd-user.ts';
+import {
+  COPIES_MAX,
+  type CopyStatus,
+  consentConfigMap,
+  type SecretCopy,
+} from '../../../api/users/secret-copies.ts';
+import {
+  type CopyClient,
+  CopyReadError,
+  type SecretData,
+} from '../../../kubernetes-client/copy-client.ts';
+import { hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import type { ObjectName } from '../../../kubernetes-client/resources.ts';
+import type { Platform } from '../../../platform.ts';
+import { contentHash } from '../../../resources/content-hash.ts';
+import { connectionSecretName } from '../connection.ts';
+
+/** Neither Secrets nor ConfigMaps are watched, so each copy is checked again after this time. */
+const RECHECK_MS = { delivered: 60_000, other: 10_000 };
+/** The most copies that one pass looks at, all at once. Changed ones come first. */
+const CHECKS_MAX = 32;
+
+export type SecretCopiesOptions = {
+  /** Absent outside Kubernetes. */
+  readonly copyClient?: CopyClient | undefined;
+  readonly clock: Clock;
+  readonly log?: Log;
+  readonly events: Pick<Platform, 'record'>;
+  readonly assertMayAct: () => void;
+};
+
+type Copy = {
+  readonly id: string;
+  readonly user: EtcdUser;
+  readonly at: ObjectName;
+  /** Undefined if the copy must go. */
+  readonly wanted: SecretCopy | undefined;
+  readonly stored: CopyStatus | undefined;
+};
+
+/** `status` is undefined for a copy that has gone. */
+type Check = {
+  readonly status: CopyStatus | undefined;
+  readonly hash: string;
+  readonly atMs: number;
+};
+
+export class SecretCopies {
+  readonly #options: SecretCopiesOptions;
+  readonly #checks = new Map<string, Check>();
+  /** Whether the last round has left copies for the next one. */
+  isBehind = false;
+
+  constructor(options: SecretCopiesOptions) {
+    this.#options = options;
+  }
+
+  statusOf(user: EtcdUser): readonly CopyStatus[] {
+    return copiesOf(user).flatMap(({ id, stored }) => {
+      const check = this.#checks.get(id);
+      return (check === undefined ? stored : check.status) ?? [];
+    });
+  }
+
+  /** Why a copy is missing or outdated. */
+  problemOf(user: EtcdUser): Cause | undefined {
+    if (this.#options.copyClient === undefined) return undefined;
+    const statuses = this.statusOf(user);
+    for (const { state, message = '' } of statuses)
+      if (state !== 'Delivered') return { reason: state, message };
+    const isUnchecked = copiesOf(user).some(({ id, stored }) => !stored && !this.#checks.has(id));
+    const message = 'the copies of its connection Secret have not been checked yet';
+    return isUnchecked ? { reason: 'Delivering', message } : undefined;
+  }
+
+  /** `dataOf` gives a user's connection Secret, if it is known. A failure stops no pass. */
+  async follow(
+    users: readonly EtcdUser[],
+    dataOf: (user: EtcdUser) => SecretData | undefined,
+  ): Promise<void> {
+    const { copyClient: client, clock } = this.#options;
+    if (client === undefined) return;
+    const atMs = clock.monotonicMs();
+    const all = users.flatMap(copiesOf);
+    const ids = new Set(all.map(({ id }) => id));
+    for (const id of this.#checks.keys()) if (!ids.has(id)) this.#checks.delete(id);
+    const due = all
+      .map((copy) => {
+        const data = copy.wanted && withKeys(dataOf(copy.user), copy.wanted.keys);
+        const hash = contentHash([copy.wanted ?? '', data ?? '', mayExist(copy.stored)]);
+        const last = this.#checks.get(copy.id);
+        const waitMs = RECHECK_MS[last?.status?.state === 'Delivered' ? 'delivered' : 'other'];
+        const lateMs = last?.hash === hash ? atMs - last.atMs - waitMs : Number.MAX_VALUE;
+        return { copy, data, hash, last, lateMs };
+      })
+      .filter(({ lateMs }) => lateMs >= 0)
+      .sort((a, b) => b.lateMs - a.lateMs);
+    this.isBehind = due.length > CHECKS_MAX;
+    const checks = due.slice(0, CHECKS_MAX).map(async ({ copy, data, hash, last }) => {
+      const status = await this.#check(client, copy, data).catch((error: unknown) =>
+        this.#afterFailure(copy, error, last?.hash === hash ? last.status : undefined),
+      );
+      this.#checks.set(copy.id, { status, hash, atMs });
+      if (data && mayExist(status) && !mayExist(copy.stored)) this.isBehind = true;
+      await this.#announce(copy, (last ?? { status: copy.stored }).status, status);
+    });
+    await Promise.all(checks);
+  }
+
+  async #check(
+    client: CopyClient,
+    { user, at, wanted, stored }: Copy,
+    data: SecretData | undefined,
+  ): Promise<CopyStatus | undefined> {
+    const { assertMayAct } = this.#options;
+    const { name } = user.metadata;
+    const isListed = mayExist(stored);
+    if (wanted !== undefined && isListed && data !== undefined) {
+      const state = await client.write(name, at, data, assertMayAct);
+      if (state === 'Delivered') return { ...at, state };
+      const message = `Secret ${titleOf(at)} exists, is no copy for this EtcdUser and is left alone`;
+      if (state === 'NameTaken') return { ...at, state, message };
+    } else if (wanted !== undefined && (await client.hasConsent(name, at))) {
+      const message = `Secret ${titleOf(at)} has yet to be written`;
+      return isListed ? stored : { ...at, state: 'Delivering', message };
+    }
+    if (isListed) await client.remove(name, at, assertMayAct);
+    return wanted && withoutConsent(user, at);
+  }
+
+  #afterFailure(
+    { user, at, wanted, stored }: Copy,
+    error: unknown,
+    unchanged: CopyStatus | undefined,
+  ): CopyStatus | undefined {
+    const facts = { user: titleOf(user.metadata), copy: titleOf(at), error };
+    // The status is the same for every namespace that has not consented, so it tells nothing of it.
+    if (!mayExist(stored)) {
+      this.#options.log?.debug('could not read the consent to a copy of a Secret', facts);
+      return withoutConsent(user, at);
+    }
+    const isRead = error instanceof CopyReadError;
+    // Its credentials end with the user, and a namespace that is out of reach must not hold that.
+    if (user.metadata.isBeingDeleted && hasStatus(isRead ? error.cause : error, 403)) {
+      this.#options.log?.warn('a copy of a deleted user’s Secret stays; delete it by hand', facts);
+      return undefined;
+    }
+    // A read that fails says nothing against a copy that was right a minute ago.
+    if (isRead && unchanged) return unchanged;
+    const undone = wanted ? 'updated' : 'deleted';
+    const message = `Secret ${titleOf(at)} is not ${undone}: ${messageOf(error)}`;
+    return { ...at, state: 'SecretUnwritable', message };
+  }
+
+  async #announce({ user, at }: Copy, before?: CopyStatus, after?: CopyStatus): Promise<void> {
+    const isDelivered = after?.state === 'Delivered' && before?.state !== 'Delivered';
+    if (!isDelivered && (before?.state !== 'Delivered' || mayExist(after))) return;
+    const [reason, how] = isDelivered
+      ? ['SecretCopied', 'wrote']
+      : ['CopyEnded', 'no longer keeps'];
+    const message = `the operator ${how} Secret ${titleOf(at)}`;
+    await this.#options.events.record(user, { type: 'Normal', reason, message });
+  }
+}
+
+/** A copy in any other state has had consent, so it may have been written. */
+export function mayExist(status: CopyStatus | undefined): boolean {
+  return status !== undefined && status.state !== 'ConsentMissing';
+}
+
+/** The copies in the spec and in the status. A user that outlives its object keeps its copies. */
+function copiesOf(user: EtcdUser): readonly Copy[] {
+  const { metadata, secretCopies = [], reclaimPolicy, status } = user;
+  if (metadata.isBeingDeleted && reclaimPolicy === 'Retain') return [];
+  const stored = new Map(status?.secretCopies?.map((one) => [titleOf(one), one]));
+  const copies = new Map<string, Copy>();
+  const add = ({ namespace, name }: ObjectName, wanted?: SecretCopy): void => {
+    const title = titleOf({ namespace, name });
+    const copy = { id: `${metadata.uid} ${title}`, user, at: { namespace, name }, wanted };
+    if (!copies.has(title)) copies.set(title, { ...copy, stored: stored.get(title) });
+  };
+  for (const one of metadata.isBeingDeleted ? [] : secretCopies) {
+    const at = { name: connectionSecretName(user), ...one };
+    // While deletions fail, new entries must not make the status grow without a bound.
+    if (stored.size < 4 * COPIES_MAX || stored.has(titleOf(at))) add(at, one);
+  }
+  for (const one of stored.values()) add(one);
+  return [...copies.values()];
+}
+
+function withKeys(data: SecretData | undefined, keys: SecretCopy['keys']): SecretData | undefined {
+  if (data === undefined || keys === undefined) return data;
+  const entries = Object.entries(keys).map(([key, source]) => [key, data[source]]);
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined)) as SecretData;
+}
+
+/** Each entry has a field manager of its own, so the command keeps the ConfigMap's other entries. */
+function withoutConsent({ metadata }: EtcdUser, at: ObjectName): CopyStatus {
+  const entry = `--from-literal=${at.name}=${titleOf(metadata)}`;
+  const create = ['kubectl', '-n', at.namespace, 'create', 'configmap', consentConfigMap, entry];
+  const manager = inShell(`--field-manager=${`etcd-ts-${at.name}`.slice(0, 128)}`);
+  const message =
+    `Secret ${titleOf(at)} needs the consent of its namespace, which the operator must watch. ` +
+    `To give it: ${create.map(inShell).join(' ')} --dry-run=client -o yaml | ` +
+    `kubectl apply --server-side ${manager} -f -`;
+  return { ...at, state: 'ConsentMissing', message };
+}
+
+function titleOf({ namespace, name }: ObjectName): string {
+  return `${namespace}/${name}`;
+}

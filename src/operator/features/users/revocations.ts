@@ -1,0 +1,78 @@
+/**
+ * A certificate ends with its user. Before the operator deletes a user, it records the name and the
+ * time in its list in etcd (user-record.ts), and members refuse older certificates with that name.
+ * The status repeats the last records, because a restore from an older backup takes them back.
+ */
+import {
+  latestRevocations,
+  maybeRevocation,
+  type Revocation,
+  revocationEntry,
+  userRecordRole as role,
+} from '../../../base/reports/reserved-users.ts';
+import { isoSeconds } from '../../api/conditions.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { AccessChange, FoundAccess } from '../../core/observed/users.ts';
+import type { DesiredUser } from './desired-access.ts';
+import { entryOf, permissionOf } from './user-record.ts';
+
+/** The status repeats this many. */
+const REPORTED_MAX = 64;
+/** The list is one record in etcd. Past this many names, the oldest that no user has are dropped. */
+const RECORDED_MAX = 2_000;
+
+type RoleChange = Extract<AccessChange, { role: string }>;
+
+/** The time of each user's last revocation, in seconds, the oldest first. */
+export function revocationsOf(
+  { status }: EtcdCluster,
+  found: FoundAccess | undefined,
+): ReadonlyMap<string, number> {
+  const reported = (status?.auth?.revokedCertificates ?? []).map(({ user, before }) => ({
+    user,
+    beforeSeconds: Math.floor(Date.parse(before) / 1_000),
+  }));
+  const latest = latestRevocations([...recordedIn(found), ...reported]);
+  return new Map([...latest].sort(([a, aTime], [b, bTime]) => aTime - bTime || (a < b ? -1 : 1)));
+}
+
+export function reportedRevocations(cluster: EtcdCluster, found: FoundAccess | undefined) {
+  return [...revocationsOf(cluster, found)]
+    .slice(-REPORTED_MAX)
+    .map(([user, seconds]) => ({ user, before: isoSeconds(seconds * 1_000) }));
+}
+
+/** The changes that record one revocation. */
+export function recording(revocation: Revocation, found?: FoundAccess): readonly RoleChange[] {
+  const permission = permissionOf(revocationEntry(revocation));
+  const grant = { do: 'grant-permission', role, permission } as const;
+  return found?.roles.has(role) ? [grant] : [{ do: 'add-role', role }, grant];
+}
+
+/** The records that etcd has lost, and those that a later one or the limit has made needless. */
+export function revocationChanges(
+  cluster: EtcdCluster,
+  found: FoundAccess,
+  declared: readonly DesiredUser[],
+) {
+  const latest = revocationsOf(cluster, found);
+  const names = new Set(declared.map(({ name }) => name));
+  const dropped = new Set([...latest.keys()].slice(0, -RECORDED_MAX));
+  const recorded = recordedIn(found);
+  const present = latestRevocations(recorded);
+  const lost = [...latest].filter(([user, seconds]) => present.get(user) !== seconds);
+  const needless = recorded.filter(
+    ({ user, beforeSeconds }) =>
+      present.get(user) !== beforeSeconds || (dropped.has(user) && !names.has(user)),
+  );
+  return {
+    additions: lost.flatMap(([user, beforeSeconds]) => recording({ user, beforeSeconds }, found)),
+    removals: needless.map((one): AccessChange => {
+      return { do: 'revoke-permission', role, permission: permissionOf(revocationEntry(one)) };
+    }),
+  };
+}
+
+function recordedIn(found: FoundAccess | undefined): readonly Revocation[] {
+  return (found?.roles.get(role) ?? []).flatMap((one) => maybeRevocation(entryOf(one)) ?? []);
+}

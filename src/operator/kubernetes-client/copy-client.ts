@@ -1,0 +1,94 @@
+/**
+ * The only client by which a pass writes outside its namespace. It reads one ConfigMap there, and
+ * touches only Secrets that it has made for the same EtcdUser. It never returns what it has read.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { KubernetesObject, V1ConfigMap, V1Secret } from '@kubernetes/client-node';
+import { messageOf } from '../../base/text/error-text.ts';
+import { consentConfigMap } from '../api/users/secret-copies.ts';
+import { fieldManager } from '../resources/names.ts';
+import { type ApiVerbs, KubernetesError, SECRET_READ_MS } from './kubernetes-client.ts';
+import { type ObjectName, type Resource, resources } from './resources.ts';
+
+/** On a copy: its EtcdUser, as NAMESPACE/NAME. It has no UID, so a rebuilt user keeps its copies. */
+const senderAnnotation = 'etcd-ts.dev/copy-of';
+
+type Client = ApiVerbs<'get' | 'create' | 'mergePatch' | 'delete'>;
+
+/** The keys of a Secret, with their values in base64. */
+export type SecretData = Readonly<Record<string, string>>;
+
+/** Nothing was changed. */
+export class CopyReadError extends Error {}
+
+export class CopyClient {
+  readonly #client: Client;
+  readonly #namespace: string;
+  readonly #watched: readonly string[];
+
+  /** `namespace` is that of the EtcdUsers. If `watched` is empty, all namespaces are. */
+  constructor(client: Client, namespace: string, watched: readonly string[]) {
+    this.#client = client;
+    this.#namespace = namespace;
+    this.#watched = watched;
+  }
+
+  /** A namespace is one boundary, so the user's own needs no consent. */
+  async hasConsent(user: string, { namespace, name }: ObjectName): Promise<boolean> {
+    if (namespace === this.#namespace) return true;
+    const at = { namespace, name: consentConfigMap };
+    const consent = await this.#read<V1ConfigMap>(resources.configMap, at);
+    // A value from a file or a YAML block ends with a newline.
+    const entry = Object.entries(consent?.data ?? {}).find(([key]) => key === name);
+    return entry?.[1].trim() === this.#senderOf(user);
+  }
+
+  /** Makes the copy have exactly this data. Without consent, it reads no Secret. */
+  async write(user: string, at: ObjectName, data: SecretData, assertMayAct: () => void) {
+    if (!(await this.hasConsent(user, at))) return 'ConsentMissing';
+    const found = await this.#read<V1Secret>(resources.secret, at);
+    if (found !== undefined && !this.#isCopyOf(user, found)) return 'NameTaken';
+    if (found !== undefined && isDeepStrictEqual(found.data ?? {}, data)) return 'Delivered';
+    assertMayAct();
+    if (found === undefined) {
+      // It takes neither a type nor metadata from the sender, because other controllers obey those.
+      const labels = { 'app.kubernetes.io/managed-by': fieldManager };
+      const annotations = { [senderAnnotation]: this.#senderOf(user) };
+      const metadata = { namespace: at.namespace, name: at.name, labels, annotations };
+      const secret = { apiVersion: 'v1', kind: 'Secret', type: 'Opaque', metadata, data };
+      await this.#client.create(resources.secret, secret);
+    } else {
+      const { uid, resourceVersion } = found.metadata ?? {};
+      const cleared = Object.fromEntries(Object.keys(found.data ?? {}).map((key) => [key, null]));
+      const patch = { metadata: { uid, resourceVersion }, data: { ...cleared, ...data } };
+      await this.#client.mergePatch(resources.secret, at, patch);
+    }
+    return 'Delivered';
+  }
+
+  async remove(user: string, at: ObjectName, assertMayAct: () => void): Promise<void> {
+    const found = await this.#read<V1Secret>(resources.secret, at);
+    if (found === undefined || !this.#isCopyOf(user, found)) return;
+    const { uid = '', resourceVersion = '' } = found.metadata ?? {};
+    assertMayAct();
+    await this.#client.delete(resources.secret, at, { uid, resourceVersion });
+  }
+
+  async #read<T extends KubernetesObject>(resource: Resource, at: ObjectName) {
+    try {
+      if (this.#watched.length > 0 && !this.#watched.includes(at.namespace))
+        throw new KubernetesError(403, 'Forbidden', 'the operator does not watch that namespace');
+      return await this.#client.get<T>(resource, at, AbortSignal.timeout(SECRET_READ_MS));
+    } catch (cause) {
+      throw new CopyReadError(messageOf(cause), { cause });
+    }
+  }
+
+  #isCopyOf(user: string, { metadata }: V1Secret): boolean {
+    return metadata?.annotations?.[senderAnnotation] === this.#senderOf(user);
+  }
+
+  #senderOf(user: string): string {
+    return `${this.#namespace}/${user}`;
+  }
+}
