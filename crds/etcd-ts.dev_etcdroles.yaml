@@ -196,7 +196,7 @@ spec:
                         description: Its name.
                       state:
                         type: string
-                        description: How far it is. One of ConsentMissing, Delivering, Delivered, NameTaken,
+                        description: How far it is. One of ConsentMissing, Delivering, Delivered, KeyMissing, NameTaken,
                           SecretUnwritable.
                       message:
                         type: string

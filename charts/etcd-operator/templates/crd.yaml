@@ -7607,15 +7607,15 @@ spec:
                     properties:
                       reason:
                         type: string
-                        description: Why the client is at risk. One of Plaintext, TLS, NoCertificate, NoCredentials,
-                          UnknownUser, OldAuthority, CertificateExpired, CertificateExpiring,
+                        description: Its risk. One of Plaintext, TLS, NoCertificate, NoCredentials, UnknownUser,
+                          OldAuthority, CertificateRevoked, CertificateExpired, CertificateExpiring,
                           CertificateSuperseded, PlaintextLogin.
                       user:
                         type: string
                         description: The name of its login, or else of its certificate.
                       address:
                         type: string
-                        description: Its IP address, as the member sees it.
+                        description: Its IP address, as members see it.
                       expires:
                         type: string
                         description: When its certificate expires.
@@ -8346,7 +8346,7 @@ spec:
                         description: Its name.
                       state:
                         type: string
-                        description: How far it is. One of ConsentMissing, Delivering, Delivered, NameTaken,
+                        description: How far it is. One of ConsentMissing, Delivering, Delivered, KeyMissing, NameTaken,
                           SecretUnwritable.
                       message:
                         type: string
@@ -8622,7 +8622,7 @@ spec:
                         description: Its name.
                       state:
                         type: string
-                        description: How far it is. One of ConsentMissing, Delivering, Delivered, NameTaken,
+                        description: How far it is. One of ConsentMissing, Delivering, Delivered, KeyMissing, NameTaken,
                           SecretUnwritable.
                       message:
                         type: string

@@ -2,13 +2,17 @@
  * A backup has the users and roles of its time. A restore in place leaves out those whose EtcdUser
  * or EtcdRole was deleted since, so that they give no access, not even until the operator looks.
  */
-import { utf8Text } from '../../base/bytes.ts';
+
+import { compareBytes, emptyBytes, equalBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import {
   type DeclaredNames,
   entryPrefixes,
+  type Revocation,
+  revocationEntry,
   userRecordRole,
 } from '../../base/reports/reserved-users.ts';
 import type { AccessState } from '../../etcd/db/restore/access-state.ts';
+import { type Permission, Permission_Type, type Role } from '../../proto/generated/authpb.ts';
 
 /** Only names in the operator's list count, so what was made by hand or retained stays. */
 export function withoutUndeclared(
@@ -32,6 +36,24 @@ export function withoutUndeclared(
     users: state.users
       .filter(({ name }) => !users.has(utf8Text(name)))
       .map((user) => ({ ...user, roles: user.roles.filter((role) => !roles.has(role)) })),
-    roles: state.roles.filter(({ name }) => !roles.has(utf8Text(name))),
+    roles: withRevocations(
+      state.roles.filter(({ name }) => !roles.has(utf8Text(name))),
+      declared.revocations ?? [],
+    ),
   };
+}
+
+/** A user that was deleted and declared again stays, but its earlier certificates must not return. */
+function withRevocations(roles: readonly Role[], revocations: readonly Revocation[]) {
+  if (revocations.length === 0) return roles;
+  const list = roles.find(({ name }) => utf8Text(name) === userRecordRole);
+  const present = list?.keyPermission ?? [];
+  const added = revocations
+    .map((one) => utf8Bytes(revocationEntry(one)))
+    .filter((key) => !present.some((one) => equalBytes(one.key, key)))
+    .map((key): Permission => ({ key, rangeEnd: emptyBytes, permType: Permission_Type.READ }));
+  // etcd keeps a role's permissions in this order.
+  const keyPermission = [...present, ...added].sort((a, b) => compareBytes(a.key, b.key));
+  const others = roles.filter((role) => role !== list);
+  return [...others, { name: utf8Bytes(userRecordRole), keyPermission }];
 }

@@ -45,6 +45,8 @@ export function latestRevocations(all: readonly Revocation[]): ReadonlyMap<strin
 export type DeclaredNames = {
   readonly users: readonly string[];
   readonly roles: readonly string[];
+  /** The revocations in the cluster's status, which the backup may lack. */
+  readonly revocations?: readonly Revocation[];
 };
 
 /** Gives a restore in place the `DeclaredNames`, as JSON. */

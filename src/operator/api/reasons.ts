@@ -497,6 +497,7 @@ const authReady = {
     SecretUnreadable: ["Reading a password's Secret has failed. The operator retries.", seeMessage],
     SecretUnwritable: ['Writing a connection Secret or a copy has failed.', seeMessage],
     ConsentMissing: ['A namespace in `secretCopies` is unwatched or has not agreed.', seeMessage],
+    KeyMissing: ['A copy asks for a key that the connection Secret lacks.', 'Correct its `keys`.'],
     Delivering: 'A copy of the connection Secret has yet to be written.',
     NotPermitted: ["The operator's role lacks `get` on Secrets.", 'Upgrade the chart.'],
     OperatorRefused: [

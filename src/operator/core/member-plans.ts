@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import type { DeclaredNames } from '../../base/reports/reserved-users.ts';
 import { bytesOf } from '../../base/text/quantity.ts';
-import { foundsWithAuth, rootSecret } from '../api/cluster/users.ts';
+import { foundsWithAuth, revocationsInStatus, rootSecret } from '../api/cluster/users.ts';
 import type { EtcdRole } from '../api/users/etcd-role.ts';
 import type { EtcdUser } from '../api/users/etcd-user.ts';
 import { memberVolumePlan } from '../resources/claim.ts';
@@ -60,9 +60,11 @@ function declaredNamesOf({ cluster, observed: { access } }: PlanInput) {
   if (activeRestore(cluster) === undefined || access?.hasAllUsers !== true) return {};
   const stays = (one: EtcdUser | EtcdRole): boolean =>
     !one.metadata.isBeingDeleted || one.reclaimPolicy === 'Retain';
+  const revocations = revocationsInStatus(cluster);
   const declaredNames = JSON.stringify({
     users: access.users.filter(stays).map(({ userName }) => userName),
     roles: access.roles.filter(stays).map(({ roleName }) => roleName),
+    ...(revocations.length > 0 && { revocations }),
   } satisfies DeclaredNames);
   return Buffer.byteLength(declaredNames) > declaredNamesBytesMax ? {} : { declaredNames };
 }

@@ -5,6 +5,7 @@
  */
 import { compareBytes, emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import {
+  maybeRevocation,
   operatorUser,
   sourceRecordRole as role,
   userRecordRole,
@@ -126,7 +127,15 @@ export function seededAccess(snapshot: AccessState, own: AccessState): AccessSta
   const users = own.users
     .filter(({ name }) => utf8Text(name) !== operatorUser)
     .map((user) => ({ ...user, roles: user.roles.filter(isCopied) }));
-  return { ...own, users, roles: [...roles, { name: utf8Bytes(role), keyPermission }] };
+  // Both sites may trust one CA, so a certificate that the source has revoked must not work here.
+  const revoked = own.roles
+    .filter(({ name }) => utf8Text(name) === userRecordRole)
+    .map((list) => {
+      const kept = list.keyPermission.filter(({ key }) => maybeRevocation(utf8Text(key)));
+      return { ...list, keyPermission: kept };
+    })
+    .filter((list) => list.keyPermission.length > 0);
+  return { ...own, users, roles: [...roles, ...revoked, { name: utf8Bytes(role), keyPermission }] };
 }
 
 function keyOf(fact: Fact | Note): Uint8Array {

@@ -11,16 +11,21 @@ export const clientRisks = [
     'UnknownUser',
     'OldAuthority',
   ] as const),
-  ...(['CertificateExpired', 'CertificateExpiring', 'CertificateSuperseded'] as const),
+  ...([
+    'CertificateRevoked',
+    'CertificateExpired',
+    'CertificateExpiring',
+    'CertificateSuperseded',
+  ] as const),
   'PlaintextLogin' as const,
 ];
 
 export const CLIENTS_LISTED_MAX = 16;
 
 const clientAtRisk = reported('', {
-  reason: openEnum('Why the client is at risk.', clientRisks),
+  reason: openEnum('Its risk.', clientRisks),
   user: text('The name of its login, or else of its certificate.').optional(),
-  address: text('Its IP address, as the member sees it.'),
+  address: text('Its IP address, as members see it.'),
   expires: time('When its certificate expires.').optional(),
 });
 

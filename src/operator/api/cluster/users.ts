@@ -1,3 +1,4 @@
+import type { Revocation } from '../../../base/reports/reserved-users.ts';
 import { flag, list, object, type Parsed, reported, secretRef, text, time } from '../schema.ts';
 
 const auth = object("etcd's authentication. Without this it is left as it is.", {
@@ -32,6 +33,13 @@ type WithAuth = {
   readonly spec: { readonly auth?: Parsed<typeof auth> };
   readonly status: { readonly auth?: Parsed<typeof authStatus> | undefined } | undefined;
 };
+
+export function revocationsInStatus({ status }: WithAuth): readonly Revocation[] {
+  return (status?.auth?.revokedCertificates ?? []).map(({ user, before }) => ({
+    user,
+    beforeSeconds: Math.floor(Date.parse(before) / 1_000),
+  }));
+}
 
 /** The Secret key with root's password. Unless the spec manages root, it is the one last used. */
 export function rootSecret({ metadata, spec, status }: WithAuth) {

@@ -59,7 +59,7 @@ const copyStatus = reported('', {
   name: text('Its name.'),
   state: openEnum('How far it is.', [
     ...(['ConsentMissing', 'Delivering', 'Delivered'] as const),
-    ...(['NameTaken', 'SecretUnwritable'] as const),
+    ...(['KeyMissing', 'NameTaken', 'SecretUnwritable'] as const),
   ]),
   message: text('Why it is not delivered, and what to do.').exactOptional(),
 });

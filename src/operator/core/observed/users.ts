@@ -64,6 +64,8 @@ export type SecretSource = {
 export type AccessChange = Mutation & {
   /** The certificates that this user has had until now are revoked first. */
   readonly endsCertificatesOf?: string;
+  /** Set if no EtcdUser has that name, so the operator has not seen its deletion. */
+  readonly isUndeclared?: true;
 };
 
 type Mutation =

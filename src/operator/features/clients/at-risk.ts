@@ -26,6 +26,8 @@ export type RiskInput = {
   readonly declaredUsers?: readonly string[];
   /** The IDs of the CAs that clients should have left by now. */
   readonly oldAuthorities?: readonly string[];
+  /** When each user's certificates were last revoked, in seconds. */
+  readonly revocations?: ReadonlyMap<string, number>;
   /** When the certificates in the Secrets became valid, by common name. */
   readonly issuedMs?: ReadonlyMap<string, number>;
 };
@@ -94,7 +96,11 @@ function transportRisk(group: ClientGroup, input: RiskInput): Risk | undefined {
   if (!usesTls && wanted.isDefault) return hasLogin ? 'PlaintextLogin' : undefined;
   if (!usesTls) return 'Plaintext';
   if (!wanted.clientCertAuth) return undefined;
-  return certificate === undefined ? 'NoCertificate' : certificateRisk(certificate, input);
+  if (certificate === undefined) return 'NoCertificate';
+  const revokedSeconds = input.revocations?.get(certificate.commonName) ?? -Infinity;
+  const isRevoked =
+    input.requiresAuth && !hasLogin && certificate.notBeforeSeconds < revokedSeconds;
+  return isRevoked ? 'CertificateRevoked' : certificateRisk(certificate, input);
 }
 
 function certificateRisk(certificate: ClientCertificate, input: RiskInput): Risk | undefined {
@@ -163,6 +169,10 @@ const sentences: Readonly<Record<Risk, readonly [problem: string, advice: string
     'Declare an EtcdUser with that name, or give them the connection Secret of one',
   ],
   OldAuthority: ['use a certificate of the old CA', `${reload} and ca.crt`],
+  CertificateRevoked: [
+    'use a revoked certificate, and are refused',
+    'If they should have access, restart them with a certificate that was issued since',
+  ],
   CertificateExpired: [
     'use an expired certificate, and cannot reconnect with it',
     `${reload}, ${unlessReread}`,
@@ -188,5 +198,6 @@ export function describeRisks(clients: readonly ClientAtRisk[]): readonly string
 export function describeClient(client: ConnectedClient & Partial<ClientAtRisk>): string {
   const { reason, user, address, expires } = client;
   const who = user === undefined ? address : `${JSON.stringify(user)} at ${address}`;
-  return reason?.startsWith('Certificate') ? `${who} (valid until ${expires})` : who;
+  const isDated = reason?.startsWith('Certificate') && reason !== 'CertificateRevoked';
+  return isDated ? `${who} (valid until ${expires})` : who;
 }

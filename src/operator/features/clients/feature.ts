@@ -11,6 +11,7 @@ import { tlsSecret } from '../../resources/certificate-text.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { clientSecretName } from '../../resources/tls-names.ts';
 import { certificatesOf } from '../tls/steps.ts';
+import { revocationsOf } from '../users/revocations.ts';
 import { clientsAtRisk, describeRisks } from './at-risk.ts';
 
 const report: Reporter = (input) => {
@@ -44,6 +45,7 @@ function currentRisks(input: PlanInput): readonly ClientAtRisk[] {
     oldAuthorities,
     issuedMs,
     declaredUsers,
+    revocations: revocationsOf(cluster, input.observed.access?.found),
   });
 }
 

@@ -24,6 +24,8 @@ declare module '../../core/step.ts' {
 
 type Admitted = Pick<NonNullable<EtcdClusterStatus['network']>, 'admits' | 'message'>;
 
+/** The operator cannot see whether the plugin does. Flannel, for example, does not. */
+const ifEnforced = ', if the network plugin enforces policies';
 const unread = "the operator cannot read all of the namespace's NetworkPolicies";
 
 export const admittedClients: Reporter = (input) => {
@@ -89,14 +91,14 @@ function admitted(input: PlanInput, wanted: DefaultPolicy): Admitted {
   if (isWhole && !(explicit && cluster.spec.networkPolicy?.clients)) {
     const others = foreign.length > 0 ? `, and those that ${titleOf(foreign)} admits,` : '';
     const who = `pods of namespace ${namespace}${others}`;
-    return { admits: 'OwnNamespace', message: `only ${who} may connect; ${more}` };
+    return { admits: 'OwnNamespace', message: `only ${who} may connect${ifEnforced}; ${more}` };
   }
   const deciding = titleOf(
     explicit ? [name, ...foreign] : foreign.length > 0 ? foreign : [own?.name ?? ''],
   );
   return {
     admits: 'ByPolicies',
-    message: `only clients that ${deciding} admits may connect; ${more}`,
+    message: `only clients that ${deciding} admits may connect${ifEnforced}; ${more}`,
   };
 }
 

@@ -179,9 +179,12 @@ function userSecrets(input: CertificateInput, leaf: PairPlan | undefined): Desir
     });
 }
 
-/** A new certificate is not backdated past a revocation of its name, or members would refuse it. */
+/**
+ * For a day after a revocation of its name, a new certificate is not backdated. Members would
+ * refuse it, here or at a standby that has revoked the name a little later.
+ */
 function desiredSecret(
-  { secrets, revocations }: CertificateInput,
+  { secrets, revocations, nowMs }: CertificateInput,
   port: TlsPort,
   name: string,
   leaf: PairPlan,
@@ -189,7 +192,9 @@ function desiredSecret(
   const secret = { ...tlsSecret(secrets, name), leaf };
   if (port !== 'client' || leaf.kind !== 'issue') return secret;
   const revokedBeforeMs = 1_000 * (revocations?.get(leaf.order.commonName ?? '') ?? -Infinity);
-  const order = { ...leaf.order, notBeforeMs: Math.max(leaf.order.notBeforeMs, revokedBeforeMs) };
+  const isRecent = nowMs - revokedBeforeMs < 86_400_000;
+  const notBeforeMs = isRecent ? Math.max(nowMs, revokedBeforeMs) : leaf.order.notBeforeMs;
+  const order = { ...leaf.order, notBeforeMs };
   return { ...secret, leaf: { ...leaf, order }, revokedBeforeMs };
 }
 

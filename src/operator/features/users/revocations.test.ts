@@ -12,6 +12,7 @@ import {
   userRecordRole,
 } from '../../../base/reports/reserved-users.ts';
 import { readCertificates } from '../../resources/certificate-text.ts';
+import { clientsAtRisk } from '../clients/at-risk.ts';
 import type { DesiredUser } from './desired-access.ts';
 import { revocationChanges } from './revocations.ts';
 import { entryOf, permissionOf } from './user-record.ts';
@@ -126,6 +127,44 @@ test('nothing is revoked by drift, a restore, or the deletion of a retained user
   world.api.delete('EtcdUser', 'app');
   await settle();
   assert.deepEqual(records(), []);
+});
+
+test('a user that is only missing loses its certificate, but not in a cluster’s first day', async () => {
+  for (const [ageHours, isRevoked] of [
+    [1, false],
+    [25, true],
+  ] as const) {
+    const { world, settle, isRefused, first } = await withUser();
+    const createdAt = new Date(world.clock.wallMs() - ageHours * 3_600_000).toISOString();
+    world.cluster = { ...world.cluster, metadata: { ...world.cluster.metadata, createdAt } };
+    world.api.patch('EtcdUser', 'app', { metadata: { finalizers: [] } });
+    world.api.delete('EtcdUser', 'app');
+    await settle();
+    assert.deepEqual([world.auth.users.has('app'), isRefused(first)], [false, isRevoked]);
+  }
+});
+
+test('the status names a client with a revoked certificate, unless it has logged in', () => {
+  const certificate = {
+    commonName: 'app',
+    authority: '',
+    notBeforeSeconds: 1,
+    notAfterSeconds: 9e9,
+  };
+  const reasonsOf = (hasLogin: boolean, revokedSeconds: number) =>
+    clientsAtRisk({
+      spec: clusterOf(spec).spec,
+      requiresAuth: true,
+      summaries: [
+        { groups: [{ usesTls: true, hasLogin, user: '', certificate, addresses: ['10.0.0.1'] }] },
+      ],
+      revocations: new Map([['app', revokedSeconds]]),
+      nowMs: 9_000,
+    }).map(({ reason }) => reason);
+  assert.deepEqual(
+    [reasonsOf(false, 2), reasonsOf(true, 2), reasonsOf(false, 1)],
+    [['CertificateRevoked'], [], []],
+  );
 });
 
 test('past 2,000 names the oldest records go, but not that of a declared user', () => {

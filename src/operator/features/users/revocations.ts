@@ -3,6 +3,7 @@
  * time in its list in etcd (user-record.ts), and members refuse older certificates with that name.
  * The status repeats the last records, because a restore from an older backup takes them back.
  */
+
 import {
   latestRevocations,
   maybeRevocation,
@@ -10,6 +11,7 @@ import {
   revocationEntry,
   userRecordRole as role,
 } from '../../../base/reports/reserved-users.ts';
+import { revocationsInStatus } from '../../api/cluster/users.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { AccessChange, FoundAccess } from '../../core/observed/users.ts';
@@ -25,14 +27,10 @@ type RoleChange = Extract<AccessChange, { role: string }>;
 
 /** The time of each user's last revocation, in seconds, the oldest first. */
 export function revocationsOf(
-  { status }: EtcdCluster,
+  cluster: EtcdCluster,
   found: FoundAccess | undefined,
 ): ReadonlyMap<string, number> {
-  const reported = (status?.auth?.revokedCertificates ?? []).map(({ user, before }) => ({
-    user,
-    beforeSeconds: Math.floor(Date.parse(before) / 1_000),
-  }));
-  const latest = latestRevocations([...recordedIn(found), ...reported]);
+  const latest = latestRevocations([...recordedIn(found), ...revocationsInStatus(cluster)]);
   return new Map([...latest].sort(([a, aTime], [b, bTime]) => aTime - bTime || (a < b ? -1 : 1)));
 }
 
@@ -42,8 +40,23 @@ export function reportedRevocations(cluster: EtcdCluster, found: FoundAccess | u
     .map(([user, seconds]) => ({ user, before: isoSeconds(seconds * 1_000) }));
 }
 
-/** The changes that record one revocation. */
-export function recording(revocation: Revocation, found?: FoundAccess): readonly RoleChange[] {
+/**
+ * The revocation that must precede a change. A rebuilt cluster deletes the users that are not
+ * declared, although their EtcdUsers may only be late, as in a later sync wave of Argo CD. Their
+ * certificates must work again then, so a cluster revokes none of those on its first day.
+ */
+export function revocationBefore(
+  { endsCertificatesOf: user, isUndeclared }: AccessChange,
+  { metadata }: EtcdCluster,
+  found: FoundAccess | undefined,
+  nowMs: number,
+): readonly RoleChange[] {
+  const isNew = nowMs - Date.parse(metadata.createdAt) < 86_400_000;
+  if (user === undefined || (isUndeclared && isNew)) return [];
+  return recording({ user, beforeSeconds: Math.floor(nowMs / 1_000) }, found);
+}
+
+function recording(revocation: Revocation, found?: FoundAccess): readonly RoleChange[] {
   const permission = permissionOf(revocationEntry(revocation));
   const grant = { do: 'grant-permission', role, permission } as const;
   return found?.roles.has(role) ? [grant] : [{ do: 'add-role', role }, grant];

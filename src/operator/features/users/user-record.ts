@@ -92,11 +92,13 @@ export class UserRecord {
   deletions(wanted: readonly DesiredUser[]): readonly AccessChange[] {
     const declared = new Set(wanted.map(({ name }) => name));
     const left = recordedUsers(this.#found.roles.get(role)).filter((name) => !declared.has(name));
-    return left.map((user) =>
-      this.#found.users.has(user)
-        ? { do: 'delete-user', user, endsCertificatesOf: user }
-        : lastChangeOf(user),
-    );
+    return left.map((user) => {
+      const deletion = { do: 'delete-user', user, endsCertificatesOf: user } as const;
+      return {
+        ...(this.#found.users.has(user) ? deletion : lastChangeOf(user)),
+        isUndeclared: true,
+      };
+    });
   }
 
   #addition(entry: string): AccessChange {

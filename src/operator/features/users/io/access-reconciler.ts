@@ -21,7 +21,7 @@ import type { Declared } from '../parse-declared.ts';
 import { passwordSecret } from '../password-secret.ts';
 import { type AccessPlan, planAccess } from '../plan-access.ts';
 import { checkedClusterId } from '../restored-password.ts';
-import { recording } from '../revocations.ts';
+import { revocationBefore } from '../revocations.ts';
 import { loginProblemOf, userCertificatesOf } from '../user-certificates.ts';
 import { changeAccess, type EtcdAccessChange } from './access-actions.ts';
 import type { AccessObserver } from './access-observer.ts';
@@ -144,9 +144,7 @@ export class AccessReconciler {
     if (member === undefined) throw new Error('no member is available to change users');
     // These changes are harmless until the last one, so a restarted operator can repeat them.
     const first = change.do === 'enable' ? access.unprovenPasswords() : [];
-    const user = change.endsCertificatesOf;
-    const beforeSeconds = Math.floor(clock.wallMs() / 1_000);
-    const revocation = user ? recording({ user, beforeSeconds }, access.etcd.found) : [];
+    const revocation = revocationBefore(change, cluster, access.etcd.found, clock.wallMs());
     try {
       for (const one of [...first, ...revocation, change]) await this.#change(managed, one, member);
     } catch (error) {

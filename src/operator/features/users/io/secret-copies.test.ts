@@ -118,7 +118,7 @@ test('a copy has the chosen keys, and no metadata of the sender', async () => {
   assert.deepEqual(scene.secret?.metadata?.annotations, { 'etcd-ts.dev/copy-of': 'db/app' });
   const keys = { url: 'endpoints', host: 'port', 'ca.pem': 'ca.crt' };
   await scene.edit({ spec: { secretCopies: [{ ...copy, keys }] } });
-  await scene.pass();
+  assert.equal(await scene.settle(), 'KeyMissing');
   assert.deepEqual(scene.data, { url: endpoints.client, host: '2379' });
 });
 
@@ -166,11 +166,11 @@ test('a copy in the user’s own namespace needs no consent', async () => {
   assert.ok(await scene.server.get(resources.secret, own));
 });
 
-test('a failed read deletes nothing, and is a problem only if the copy is outdated', async () => {
+test('a failed read deletes nothing, and is a problem only if it lasts or the copy is outdated', async () => {
   for (const status of [403, 500]) {
     const scene = await Scene.delivered();
     scene.server.refuseGet = failing(status);
-    assert.equal(await scene.settle(), 'AsDeclared');
+    assert.equal(await scene.settle(), status === 403 ? 'SecretUnwritable' : 'AsDeclared');
     scene.password = 'two';
     assert.deepEqual([await scene.settle(), scene.data?.['password']], ['SecretUnwritable', 'one']);
     scene.server.refuseGet = undefined;
@@ -190,6 +190,16 @@ test('a copy goes with its entry, whenever the operator is killed', async () => 
     await scene.settle();
     assert.deepEqual([scene.data, scene.user.status?.secretCopies], [undefined, undefined]);
   }
+});
+
+test('a user is ready again without the entry of a namespace that is out of reach', async () => {
+  const scene = await Scene.delivered();
+  scene.server.refuseGet = failing(403);
+  await scene.edit({ spec: { secretCopies: [] } });
+  assert.deepEqual(
+    [await scene.settle(), scene.user.status?.secretCopies],
+    ['AsDeclared', undefined],
+  );
 });
 
 const deleted = { metadata: { deletionTimestamp: '2027-01-01T00:00:00Z' } };

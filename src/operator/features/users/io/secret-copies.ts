@@ -128,7 +128,7 @@ export class SecretCopies {
     const isListed = mayExist(stored);
     if (wanted !== undefined && isListed && data !== undefined) {
       const state = await client.write(name, at, data, assertMayAct);
-      if (state === 'Delivered') return { ...at, state };
+      if (state === 'Delivered') return writtenStatus(at, wanted, data);
       const message = `Secret ${titleOf(at)} exists, is no copy for this EtcdUser and is left alone`;
       if (state === 'NameTaken') return { ...at, state, message };
     } else if (wanted !== undefined && (await client.hasConsent(name, at))) {
@@ -139,11 +139,11 @@ export class SecretCopies {
     return wanted && withoutConsent(user, at);
   }
 
-  #afterFailure(
+  async #afterFailure(
     { user, at, wanted, stored }: Copy,
     error: unknown,
     unchanged: CopyStatus | undefined,
-  ): CopyStatus | undefined {
+  ): Promise<CopyStatus | undefined> {
     const facts = { user: titleOf(user.metadata), copy: titleOf(at), error };
     // The status is the same for every namespace that has not consented, so it tells nothing of it.
     if (!mayExist(stored)) {
@@ -151,13 +151,15 @@ export class SecretCopies {
       return withoutConsent(user, at);
     }
     const isRead = error instanceof CopyReadError;
-    // Its credentials end with the user, and a namespace that is out of reach must not hold that.
-    if (user.metadata.isBeingDeleted && hasStatus(isRead ? error.cause : error, 403)) {
-      this.#options.log?.warn('a copy of a deleted user’s Secret stays; delete it by hand', facts);
+    const isForbidden = hasStatus(isRead ? error.cause : error, 403);
+    // The namespace is unwatched, or has gone with the operator's rights in it. No retry helps.
+    if (wanted === undefined && isForbidden) {
+      const message = `the operator may not delete Secret ${titleOf(at)}: delete it, if it exists`;
+      await this.#options.events.record(user, { type: 'Warning', reason: 'ActionFailed', message });
       return undefined;
     }
     // A read that fails says nothing against a copy that was right a minute ago.
-    if (isRead && unchanged) return unchanged;
+    if (isRead && !isForbidden && unchanged) return unchanged;
     const undone = wanted ? 'updated' : 'deleted';
     const message = `Secret ${titleOf(at)} is not ${undone}: ${messageOf(error)}`;
     return { ...at, state: 'SecretUnwritable', message };
@@ -203,6 +205,14 @@ function withKeys(data: SecretData | undefined, keys: SecretCopy['keys']): Secre
   if (data === undefined || keys === undefined) return data;
   const entries = Object.entries(keys).map(([key, source]) => [key, data[source]]);
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined)) as SecretData;
+}
+
+/** A copy has the keys that there are. For example, a user with a certificate has no password. */
+function writtenStatus(at: ObjectName, { keys = {} }: SecretCopy, data: SecretData): CopyStatus {
+  const [, source] = Object.entries(keys).find(([key]) => !Object.hasOwn(data, key)) ?? [];
+  if (source === undefined) return { ...at, state: 'Delivered' };
+  const message = `Secret ${titleOf(at)} lacks a key: the connection Secret has no ${source}`;
+  return { ...at, state: 'KeyMissing', message };
 }
 
 /** Each entry has a field manager of its own, so the command keeps the ConfigMap's other entries. */
