@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { freePort } from '../../support/network/ports.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { type CommandResult, withCluster } from '../../support/processes/process-cluster.ts';
+import { QuotaFile } from '../../support/processes/quota-file.ts';
 import { until } from '../../support/until.ts';
 
 function status(cwd: string, ...args: readonly string[]): Promise<CommandResult> {
@@ -74,4 +75,19 @@ test('without --endpoints it uses this folder’s cluster, and no answer counts 
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+});
+
+test('a prefix that is nearly full is named, and one with room is not', async (t) => {
+  using file = new QuotaFile('quotas: [{prefix: /blue/, size: 64Ki}, {prefix: /red/, size: 64Ki}]');
+  await withCluster(t, { size: 1, flags: [file.flag] }, async (cluster) => {
+    await cluster.etcdctl('put', '/blue/a', 'x'.repeat(56_000));
+    await cluster.etcdctl('put', '/red/a', 'x');
+    const endpoints = `--endpoints=${cluster.member(0).endpoint}`;
+    const { stdout } = await until('a warning', async () => {
+      const seen = await status(cluster.folder, endpoints, patience);
+      return seen.stdout.includes('/blue/') && seen;
+    });
+    assert.match(stdout, /the prefix \/blue\/ is at 8\d% of its quota/);
+    assert.doesNotMatch(stdout, /\/red\//);
+  });
 });

@@ -50,15 +50,21 @@ test('with authentication on, anonymous viewers see only the health', { skip }, 
       await using browser = new Chromium(program);
       const page = await browser.open(httpUrl, { width: 360, height: 800, scheme: 'light' });
       await page.says('Log in to see more');
-      await page.value(`{
-        const [name, password] = document.querySelectorAll('input');
-        name.value = 'ann';
-        password.value = 'hers';
-        document.querySelector('button').click();
-      }`);
-      await page.says('Serving');
+      const logIn = async () => {
+        await page.value(`{
+          const [name, password] = document.querySelectorAll('input');
+          name.value = 'ann';
+          password.value = 'hers';
+          document.querySelector('button').click();
+        }`);
+        await page.says('Serving');
+      };
+      await logIn();
       await page.value(`document.querySelector('.logout').click()`);
       await page.says('Log in to see more');
+      await logIn();
+      await cluster.etcdctl('--user=root:secret', 'user', 'delete', 'ann');
+      await page.says('Your login has ended');
     });
   });
 });
