@@ -95,6 +95,16 @@ test('a cluster that gets auth later does not change, and is warned', async () =
   assert.equal(await rest(), 'plain http PasswordsInPlaintext');
 });
 
+test('the default alone does not make an open peer port a danger', async () => {
+  const { world, rest } = await started({ ...auth, tls: { peer: { enabled: false } } });
+  await rest();
+  world.set('auth.enabled', false);
+  await rest();
+  world.set('tls', undefined);
+  assert.equal(await rest(), 'both https ca.crt');
+  assert.equal(world.peers.checkGoal(), 'plain');
+});
+
 /** Whether the default applies, and if so the scheme that clients get. */
 function decision(spec: object, members: Parameters<typeof observedOf>[1], more = {}) {
   const { status, ...rest }: Partial<Observed> & { status?: object } = more;

@@ -91,7 +91,9 @@ function isUpdating({ requestedUpdate }: StepInput): boolean {
 /** Whether the peer port undoes what protects the client port. A takeover counts as a new cluster. */
 function isDueForPeerTls(cluster: EtcdCluster): boolean {
   const isTakeover = cluster.status?.takeover?.source !== undefined;
-  return willRequireAuth(cluster) || cluster.spec.tls?.client !== undefined || isTakeover;
+  // The default client TLS admits everyone, so it protects nothing once auth is off.
+  const { client } = cluster.spec.tls ?? {};
+  return willRequireAuth(cluster) || (client !== undefined && !client.isDefault) || isTakeover;
 }
 
 /**
