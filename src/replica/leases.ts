@@ -38,13 +38,17 @@ export class LeaseCopy {
     const { revision, ids: unsure } = await replica.unsureLeases();
     const ours = await this.#list(replica.connection);
     const theirs = await this.#currentList(source);
-    const isDue = (id: bigint) => asksAll || !ours.ids.has(id) || (unsure?.has(id) ?? true);
-    for (const some of inParts([...theirs.ids].filter(isDue), leasesPerStep)) {
+    const dueOf = (ids: readonly bigint[], unknown: ReadonlySet<bigint> | undefined) =>
+      ids.filter((id) => asksAll || !ours.ids.has(id) || (unknown?.has(id) ?? true));
+    for (let due = dueOf([...theirs.ids], unsure); due.length > 0; ) {
+      const some = due.splice(0, leasesPerStep);
       const granted = await this.#withTtls(source, some);
       await replica.replay([...alongside, { leases: { granted, revision } }]);
       // The others have ended since the list, and would keep their provisional TTL.
       for (const id of some) theirs.ids.delete(id);
       for (const { ID } of granted) theirs.ids.add(ID);
+      // A check may have overtaken this copy, whose questions would then run into the pause.
+      if (due.length > 0 && !asksAll) due = dueOf(due, (await replica.unsureLeases()).ids);
     }
     // Until then, a revision that is still on its way may use a lease that has since ended.
     await reach(theirs.revision);
