@@ -61,3 +61,16 @@ test('a list removes no lease unless its member has just answered a linearizable
   await assert.rejects(update({ call } as unknown as Connection, ours), /changed members/);
   assert.deepEqual([...ours], [1n]);
 });
+
+test('a copy stops asking for the TTLs that a check has brought meanwhile', async (t) => {
+  const ttls = new Map(Array.from({ length: 3_000 }, (_, at) => [BigInt(at), 5]));
+  const all = () => new Set(ttls.keys());
+  const questions = t.mock.method(ttls, 'get');
+  const unsure = all();
+  const check = () => {
+    unsure.clear();
+    unsure.add(2_999n);
+  };
+  assert.deepEqual(await update(connectionTo(all(), ttls), all(), check, unsure), all());
+  assert.equal(questions.mock.callCount(), 1_024 + 1);
+});
