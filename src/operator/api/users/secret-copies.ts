@@ -54,13 +54,19 @@ export const secretCopies = list(
   COPIES_MAX,
 );
 
+/** A copy in one of these states has had consent, so it may have been written. */
+const consentedStates = [
+  'Delivering',
+  'Delivered',
+  'KeyMissing',
+  'NameTaken',
+  'SecretUnwritable',
+] as const;
+
 const copyStatus = reported('', {
   namespace: text('The namespace of the copy.'),
   name: text('Its name.'),
-  state: openEnum('How far it is.', [
-    ...(['ConsentMissing', 'Delivering', 'Delivered'] as const),
-    ...(['KeyMissing', 'NameTaken', 'SecretUnwritable'] as const),
-  ]),
+  state: openEnum('How far it is.', ['ConsentMissing', ...consentedStates]),
   message: text('Why it is not delivered, and what to do.').exactOptional(),
 });
 
@@ -70,3 +76,7 @@ export const copyStatuses = list(
   'The copies of that Secret, and those that have yet to be deleted; absent for roles.',
   copyStatus,
 );
+
+export function mayExist(status: CopyStatus | undefined): boolean {
+  return consentedStates.some((state) => state === status?.state);
+}

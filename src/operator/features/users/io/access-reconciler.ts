@@ -5,6 +5,7 @@ import { operatorUser, rootRole } from '../../../api/cluster/users.ts';
 import { type Cause, isoSeconds } from '../../../api/conditions.ts';
 import { type EtcdCluster, reconcileAnnotation } from '../../../api/etcd-cluster.ts';
 import { accessFinalizer, type DeclaredStatus } from '../../../api/users/declared-access.ts';
+import { mayExist } from '../../../api/users/secret-copies.ts';
 import type { AccessChange, DeclaredAccess, ObservedAccess } from '../../../core/observed/users.ts';
 import type { MemberView } from '../../../core/observed.ts';
 import type { Advice } from '../../../core/step.ts';
@@ -27,7 +28,7 @@ import { changeAccess, type EtcdAccessChange } from './access-actions.ts';
 import type { AccessObserver } from './access-observer.ts';
 import { ConnectionSecrets, type SecretWriterOptions } from './connection-secrets.ts';
 import { readAuthStatus } from './read-access.ts';
-import { mayExist, SecretCopies, type SecretCopiesOptions } from './secret-copies.ts';
+import { SecretCopies, type SecretCopiesOptions } from './secret-copies.ts';
 
 export type AccessReconcilerOptions = SecretWriterOptions &
   SecretCopiesOptions & {

@@ -13,6 +13,7 @@ import {
   COPIES_MAX,
   type CopyStatus,
   consentConfigMap,
+  mayExist,
   type SecretCopy,
 } from '../../../api/users/secret-copies.ts';
 import {
@@ -174,11 +175,6 @@ export class SecretCopies {
     const message = `the operator ${how} Secret ${titleOf(at)}`;
     await this.#options.events.record(user, { type: 'Normal', reason, message });
   }
-}
-
-/** A copy in any other state has had consent, so it may have been written. */
-export function mayExist(status: CopyStatus | undefined): boolean {
-  return status !== undefined && status.state !== 'ConsentMissing';
 }
 
 /** The copies in the spec and in the status. A user that outlives its object keeps its copies. */
