@@ -122,7 +122,10 @@ export const clusterStatus = reported('The observed state of the cluster.', {
 /** An EtcdCluster after parsing (parse.ts), with every default filled in. */
 export type EtcdCluster = {
   /** The uid doubles as the initial-cluster-token, so clusters that reuse a name get other ids. */
-  readonly metadata: Omit<ObjectMetadata, 'resourceVersion' | 'createdAt' | 'finalizers'>;
+  readonly metadata: Omit<ObjectMetadata, 'resourceVersion' | 'createdAt' | 'finalizers'> & {
+    /** Absent for a manifest in a file. */
+    readonly createdAt?: string;
+  };
   readonly spec: Parsed<typeof clusterSpec>;
   readonly status: EtcdClusterStatus | undefined;
   /** Rule violations that are tolerated because the cluster predates the rule. */

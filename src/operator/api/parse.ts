@@ -21,7 +21,7 @@ export type ParsedCluster =
 
 /** The other standard fields that `kubectl get -o yaml` may print. */
 const unreadMetadata = [
-  ...['labels', 'generateName', 'resourceVersion', 'creationTimestamp', 'finalizers'],
+  ...['labels', 'generateName', 'resourceVersion', 'finalizers'],
   ...['deletionGracePeriodSeconds', 'ownerReferences', 'managedFields', 'selfLink', 'clusterName'],
 ];
 
@@ -33,11 +33,14 @@ const metadataSchema = z
     generation: z.coerce.number().default(1),
     annotations: textMap('').default({}),
     deletionTimestamp: z.unknown().optional(),
+    creationTimestamp: z.unknown().optional(),
     ...Object.fromEntries(unreadMetadata.map((field) => [field, z.unknown().optional()])),
   })
-  .transform(({ name, namespace, uid, generation, annotations, deletionTimestamp }) => {
-    const isBeingDeleted = deletionTimestamp !== undefined;
-    return { name, namespace, uid, generation, annotations, isBeingDeleted };
+  .transform(({ name, namespace, uid, generation, annotations, ...times }) => {
+    const isBeingDeleted = times.deletionTimestamp !== undefined;
+    const createdAt = times.creationTimestamp;
+    const metadata = { name, namespace, uid, generation, annotations, isBeingDeleted };
+    return { ...metadata, ...(typeof createdAt === 'string' && { createdAt }) };
   });
 
 /** Parses an API object or a YAML file of `etcd-ts up` into an EtcdCluster with all defaults. */

@@ -11,6 +11,8 @@ import {
   revocationEntry,
   userRecordRole,
 } from '../../../base/reports/reserved-users.ts';
+import { apiVersion } from '../../api/etcd-cluster.ts';
+import { parseEtcdCluster } from '../../api/parse.ts';
 import { readCertificates } from '../../resources/certificate-text.ts';
 import { clientsAtRisk } from '../clients/at-risk.ts';
 import type { DesiredUser } from './desired-access.ts';
@@ -135,8 +137,11 @@ test('a user that is only missing loses its certificate, but not in a cluster’
     [25, true],
   ] as const) {
     const { world, settle, isRefused, first } = await withUser();
-    const createdAt = new Date(world.clock.wallMs() - ageHours * 3_600_000).toISOString();
-    world.cluster = { ...world.cluster, metadata: { ...world.cluster.metadata, createdAt } };
+    const creationTimestamp = new Date(world.clock.wallMs() - ageHours * 3_600_000).toISOString();
+    const metadata = { ...world.cluster.metadata, creationTimestamp };
+    const parsed = parseEtcdCluster({ apiVersion, kind: 'EtcdCluster', metadata, spec }, 'stored');
+    assert.ok(parsed.kind === 'cluster');
+    world.cluster = { ...world.cluster, metadata: parsed.cluster.metadata };
     world.api.patch('EtcdUser', 'app', { metadata: { finalizers: [] } });
     world.api.delete('EtcdUser', 'app');
     await settle();

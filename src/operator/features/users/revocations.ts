@@ -51,7 +51,7 @@ export function revocationBefore(
   found: FoundAccess | undefined,
   nowMs: number,
 ): readonly RoleChange[] {
-  const isNew = nowMs - Date.parse(metadata.createdAt) < 86_400_000;
+  const isNew = nowMs - Date.parse(metadata.createdAt ?? '') < 86_400_000;
   if (user === undefined || (isUndeclared && isNew)) return [];
   return recording({ user, beforeSeconds: Math.floor(nowMs / 1_000) }, found);
 }
