@@ -131,10 +131,10 @@ export class SecretCopies {
       const state = await client.write(name, at, data, assertMayAct);
       if (state === 'Delivered') return writtenStatus(at, wanted, data);
       const message = `Secret ${titleOf(at)} exists, is no copy for this EtcdUser and is left alone`;
-      if (state === 'NameTaken') return { ...at, state, message };
+      if (state === 'NameTaken') return unready(at, state, message);
     } else if (wanted !== undefined && (await client.hasConsent(name, at))) {
       const message = `Secret ${titleOf(at)} has yet to be written`;
-      return isListed ? stored : { ...at, state: 'Delivering', message };
+      return isListed ? stored : unready(at, 'Delivering', message);
     }
     if (isListed) await client.remove(name, at, assertMayAct);
     return wanted && withoutConsent(user, at);
@@ -163,7 +163,7 @@ export class SecretCopies {
     if (isRead && !isForbidden && unchanged) return unchanged;
     const undone = wanted ? 'updated' : 'deleted';
     const message = `Secret ${titleOf(at)} is not ${undone}: ${messageOf(error)}`;
-    return { ...at, state: 'SecretUnwritable', message };
+    return unready(at, 'SecretUnwritable', message);
   }
 
   async #announce({ user, at }: Copy, before?: CopyStatus, after?: CopyStatus): Promise<void> {
@@ -208,7 +208,7 @@ function writtenStatus(at: ObjectName, { keys = {} }: SecretCopy, data: SecretDa
   const [, source] = Object.entries(keys).find(([key]) => !Object.hasOwn(data, key)) ?? [];
   if (source === undefined) return { ...at, state: 'Delivered' };
   const message = `Secret ${titleOf(at)} lacks a key: the connection Secret has no ${source}`;
-  return { ...at, state: 'KeyMissing', message };
+  return unready(at, 'KeyMissing', message);
 }
 
 /** Each entry has a field manager of its own, so the command keeps the ConfigMap's other entries. */
@@ -220,7 +220,12 @@ function withoutConsent({ metadata }: EtcdUser, at: ObjectName): CopyStatus {
     `Secret ${titleOf(at)} needs the consent of its namespace, which the operator must watch. ` +
     `To give it: ${create.map(inShell).join(' ')} --dry-run=client -o yaml | ` +
     `kubectl apply --server-side ${manager} -f -`;
-  return { ...at, state: 'ConsentMissing', message };
+  return unready(at, 'ConsentMissing', message);
+}
+
+/** The state becomes the reason of the user's condition `Ready`. */
+function unready(at: ObjectName, state: CopyStatus['state'], message: string): CopyStatus {
+  return { ...at, state, message };
 }
 
 function titleOf({ namespace, name }: ObjectName): string {
