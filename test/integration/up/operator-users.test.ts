@@ -73,7 +73,9 @@ class Bench implements AsyncDisposable {
   }
 
   /** Updates the spec and its generation, as the API server does. */
-  specify(generation: number, spec: object): void {
+  specify(generation: number, given: object): void {
+    // The member that `start` runs has no certificates, whatever its workload says.
+    const spec = { tls: { client: { enabled: false } }, ...given };
     const before = this.#get(resources.etcdCluster, cluster) ?? {};
     const metadata = { ...cluster, generation };
     this.api.store(resources.etcdCluster, { ...before, metadata, ...{ spec } });
