@@ -53,7 +53,8 @@ export function connectionSecretName({ clusterRef, metadata }: EtcdUser): string
 }
 
 /** A later user of a name waits for a certificate of its own. */
-function unlessRevoked(texts: Texts, beforeSeconds = 0): Texts {
+function unlessRevoked(texts: Texts, beforeSeconds: number | undefined): Texts {
+  if (beforeSeconds === undefined) return texts;
   const [own] = readCertificates(texts[tlsFiles.certificate] ?? '');
   if (own === undefined || own.validFromDate.getTime() >= beforeSeconds * 1_000) return texts;
   return { ...texts, [tlsFiles.certificate]: undefined, [tlsFiles.key]: undefined };
