@@ -49,7 +49,7 @@ function stringsOf(value: object): readonly (readonly string[])[] {
 function isHarmless({ verb, path, selector }: Request): boolean {
   if (verb === 'get' && /^\/api\/v1\/persistentvolumes\/\w[\w.-]*$/.test(path)) return true;
   if (verb === 'list' && path === '/api/v1/persistentvolumes') return selector === '';
-  // An EtcdUser's copy needs this one read. Nobody here consents, so nothing else may follow it.
+  // An EtcdUser's copy needs this one read. No ConfigMap exists, so no request may follow it.
   const isConsent = /^\/api\/v1\/namespaces\/[a-z0-9-]+\/configmaps\/etcd-ts-secrets$/.test(path);
   if (verb === 'get' && isConsent) return true;
   const isInside = /^\/(api|apis\/[\w.-]+)\/\w+\/namespaces\/db\/\w+(\/\w[\w.-]*)?$/.test(path);

@@ -18,7 +18,7 @@ export function withDefaultClients(input: StepInput): StepInput {
  */
 function acceptsTls({ cluster: { spec, status }, observed }: StepInput): boolean {
   const stages = observed.workloads.map(({ tls }) => tls?.client ?? 'plain');
-  // An operator of 0.9 does not know the default, and takes it away from the members.
+  // Plain members stay plain, also if the status is lost or is older than they are.
   if (stages.length > 0 && stages.every((stage) => stage === 'plain')) return false;
   if (status?.defaultClientTLS !== undefined) return true;
   if (status?.clusterID || spec.bootstrap?.adopt) return false;
