@@ -91,6 +91,8 @@ export async function checkForecast(
 ): Promise<Forecast> {
   // The manual names these limits: a quota's sum, failing backups, and the scheduler's choice.
   world.mayBackupsFail = false;
+  // A node that damages each new store is a fault too, and no read of Kubernetes can foresee it.
+  world.findings.isRepeating = false;
   world.admission.quota = { pods: Infinity, claims: Infinity };
   world.set('placement.rebalance', false);
   // Volumes that are made by hand need no StorageClass, so `diff` can only warn of a missing one.
