@@ -2,7 +2,15 @@ import { defaultUpdateStrategy, type UpdateStatus } from '../../api/cluster/upgr
 import { conditionIn } from '../../api/conditions.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
 import type { UpdateBackup } from '../../core/observed/upgrades.ts';
-import { haltReasonOf, hasQuorum, isHealthy, isLost, voters } from '../../core/state.ts';
+import {
+  haltReasonOf,
+  hasQuorum,
+  isHealthy,
+  isLost,
+  isOnlyDamaged,
+  type MemberState,
+  voters,
+} from '../../core/state.ts';
 import { meetsPreconditions, type PlanInput } from '../../core/step.ts';
 import { refusesData, requiredImage } from '../../core/template/data-format.ts';
 import { hasSameSettings, isRollingOut, lastGoodOf } from '../../core/template/last-good.ts';
@@ -78,10 +86,12 @@ export function mayRestoreQuorum(input: PlanInput): boolean {
 /** What a pending update waits for. Begun beside an absent member, it would outlast its window. */
 export function startWaitReason(input: PlanInput): string | undefined {
   const { cluster, state } = input;
-  // While the template in force cannot start, a lost voter's successor may need the update.
+  // While the template in force cannot start, the successor of a lost or damaged voter may need the
+  // update. Such a voter will never be healthy, so the update does not wait for it.
   const isNeeded = state.members.some(mayNeedNewTemplate);
+  const awaitsSuccessor = (one: MemberState) => isNeeded && (isLost(one) || isOnlyDamaged(one));
   const absent = voters(state).find(
-    (one) => !isHealthy(one) && !mayNeedNewTemplate(one) && !(isNeeded && isLost(one)),
+    (one) => !isHealthy(one) && !mayNeedNewTemplate(one) && !awaitsSuccessor(one),
   );
   // So may a successor that a hibernation waits for.
   const staysUp = isNeeded && conditionIn(cluster.status, 'Hibernated')?.reason === 'Waiting';

@@ -517,21 +517,27 @@ test('an update waits for its window, and once begun it outlasts it', () => {
   assert.equal(doing(passes.after(7_200)), 'ensure-member main-1');
 });
 
-test('an update waits for a lost voter, unless no successor could start without it', () => {
-  const phaseWith = (learner: Record<string, MemberOptions>) => {
-    const passes = changed({ ...next, maintenance });
-    const lost = { ...on(good, {}), volume: false } as const;
-    return passes.after(3_600, { 'main-2': lost, ...learner }).status.update?.phase;
-  };
-  const workload = { ...on(good).workload, refusal: 'policy' };
-  const refused = {
-    workload,
-    pod: false,
-    report: false,
-    listed: { isLearner: true },
-  } as const;
-  assert.deepEqual([phaseWith({}), phaseWith({ 'main-3': refused })], ['Pending', 'Canary']);
-});
+const finding = streamOf('main-2', 3n, 1n, { damage: 'a record is damaged', outage: 'Damaged' });
+for (const [what, voter, streams] of [
+  ['lost', { ...on(good, {}), volume: false }, []],
+  ['damaged', on(good), [finding]],
+] as const) {
+  test(`an update waits for a ${what} voter, unless no successor could start without it`, () => {
+    const phaseWith = (learner: Record<string, MemberOptions>) => {
+      const passes = changed({ ...next, maintenance });
+      passes.more = { streams };
+      return passes.after(3_600, { 'main-2': voter, ...learner }).status.update?.phase;
+    };
+    const workload = { ...on(good).workload, refusal: 'policy' };
+    const refused = {
+      workload,
+      pod: false,
+      report: false,
+      listed: { isLearner: true },
+    } as const;
+    assert.deepEqual([phaseWith({}), phaseWith({ 'main-3': refused })], ['Pending', 'Canary']);
+  });
+}
 
 test('an update begins before a hibernation only if that waits for a successor that needs it', () => {
   const workload = { ...on(good).workload, refusal: 'policy' };
