@@ -40,10 +40,13 @@ export function lastCopyAdvice(input: PlanInput): Cause | undefined {
   if (first === undefined || !left.every(({ damage }) => damage)) return undefined;
   const names = left.map(({ name }) => name).join(', ');
   const isAlike = left.length > 1 && left.every(({ damage }) => damage === first.damage);
+  // This problem hides that of the pod, and the first step of a salvage copies the pod.
+  const refusal = first.workload?.refusal;
   const message =
     `no member has an undamaged store, so none is replaced (${names}). ` +
     `Calls that need a damaged record fail` +
-    (isAlike ? '. All have the same finding, which may be a bug of this release' : '');
+    (isAlike ? '. All have the same finding, which may be a bug of this release' : '') +
+    (refusal ? `. A salvage needs the pod of ${first.name}, which is refused: ${refusal}` : '');
   const trouble: Cause = { reason: 'StoreDamaged', message };
   const steps = isReplica(cluster)
     ? [reseedRemedy(input, 'the damaged data')]

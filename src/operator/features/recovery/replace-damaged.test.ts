@@ -371,6 +371,15 @@ test('the only member is not restarted for an update while it is damaged', () =>
   assert.match(doing(result), /^fail: no member has an undamaged store/);
 });
 
+test('the steps of a salvage say why the pod that they copy is missing', () => {
+  const story = new Story();
+  story.see(three, [0, 1, 2]);
+  const refused = { workload: { refusal: 'exceeded quota' }, pod: false, report: false } as const;
+  const { status } = story.see({ ...three, 'main-0': refused }, [0, 1, 2]);
+  const step = status.remedies?.find(({ action }) => action.includes('of main-0, step 1'));
+  assert.match(step?.problem ?? '', /needs the pod of main-0, which is refused: exceeded quota$/);
+});
+
 test('members that are all damaged still get a new template, the leader without a handover', () => {
   const outdated = { workload: { isRestartAsked: true } };
   assert.equal(
