@@ -13,7 +13,7 @@ import {
   type ReportedIdentity,
   verifyIdentity,
 } from './member-identity.ts';
-import { isWrongPassword, type LogIn, needsNewToken, UserTokens } from './user-tokens.ts';
+import { isWrongPassword, type LogIn, UserTokens } from './user-tokens.ts';
 
 const { Auth, Cluster, Failover, Health, Maintenance, Top } = methods;
 
@@ -237,7 +237,7 @@ export class MemberClient {
   /** Replaces a refused token. Throws if a login cannot help or is refused. */
   async #loginAfter(error: unknown, refused: string | undefined): Promise<void> {
     const user = this.#credentials()?.user;
-    if (user === undefined || !needsNewToken(error, refused)) throw error;
+    if (!this.#tokens.needsNewToken(error, refused) || user === undefined) throw error;
     try {
       await this.#tokens.renew(user, refused, this.#logIn);
     } catch (cause) {

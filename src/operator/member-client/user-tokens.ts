@@ -34,6 +34,7 @@ export class UserTokens {
   readonly #logins = new Map<string, Login>();
   readonly #members = new Set<LogIn>();
   readonly #clock: Clock;
+  #wasDemanded = false;
 
   constructor(clock: Clock = systemClock) {
     this.#clock = clock;
@@ -48,6 +49,26 @@ export class UserTokens {
   /** Returns undefined until a login with this name and password has succeeded. */
   tokenOf(user: UserCredentials | undefined): string | undefined {
     return this.#known(user)?.token;
+  }
+
+  /**
+   * Whether the call was refused, without effect, for a missing or stale token. For a call without
+   * a token, etcd may also have treated the certificate's name as a user.
+   */
+  needsNewToken(error: unknown, token: string | undefined): boolean {
+    const isNeeded =
+      mentions(error, 'UserEmpty', 'InvalidAuthToken', 'AuthOldRevision') ||
+      (token === undefined && mentions(error, 'PermissionDenied', 'UserNotFound'));
+    this.#wasDemanded ||= isNeeded;
+    return isNeeded;
+  }
+
+  /**
+   * Whether a member has asked for a token. That may be the only sign that authentication is on,
+   * because a member shows its status to any caller with a certificate.
+   */
+  get wasDemanded(): boolean {
+    return this.#wasDemanded;
   }
 
   /** Whether etcd's latest answer was that this user or password is invalid. */
@@ -134,15 +155,6 @@ export class UserTokens {
 
 export function isWrongPassword(error: unknown): boolean {
   return mentions(error, 'AuthFailed', 'NoPasswordUser');
-}
-
-/**
- * Whether the call was refused, without effect, for a missing or stale token. For a call without a
- * token, etcd may also have treated the certificate's name as a user.
- */
-export function needsNewToken(error: unknown, token: string | undefined): boolean {
-  if (mentions(error, 'UserEmpty', 'InvalidAuthToken', 'AuthOldRevision')) return true;
-  return token === undefined && mentions(error, 'PermissionDenied', 'UserNotFound');
 }
 
 /** Whether the member refused a call that had no user, or a user without the needed rights. */

@@ -23,7 +23,6 @@ import {
   isAccessDenied,
   isAuthRefusal,
   isWrongPassword,
-  needsNewToken,
 } from '../../../src/operator/member-client/user-tokens.ts';
 import { mentions } from '../../../src/proto/errors.ts';
 import { methods } from '../../../src/proto/generated/descriptors.ts';
@@ -235,7 +234,7 @@ export class WorldMembers implements Members {
         this.#world.auth.requireRoot(token, pod.uid);
         return pod;
       } catch (error) {
-        if (user === undefined || logins === 8 || !needsNewToken(error, token)) throw error;
+        if (!tokens.needsNewToken(error, token) || user === undefined || logins === 8) throw error;
         const logIn = (one: UserCredentials) => this.#logIn(one, this.#isLearner(pod.memberId));
         await tokens.renew(user, token, logIn).catch((cause: unknown) => {
           throw new Error(`${(error as Error).message}; no login as ${user.name}`, { cause });

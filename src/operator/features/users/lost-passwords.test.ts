@@ -93,3 +93,16 @@ test("the operator's user gets back a role that was revoked by hand", async () =
   assert.equal(await runPasses(), false);
   assertRepaired(world);
 });
+
+test('a cluster whose manifest and status lack its authentication says that the operator is refused', async () => {
+  // With a certificate the operator may read each member's status, so no report shows the refusal.
+  const { world, operator, runPasses } = await secured('certificate');
+  world.change({ auth: null });
+  for (const secret of Object.values(secrets)) world.api.delete('Secret', secret);
+  world.makeAgain();
+  world.cluster = { ...world.cluster, status: undefined };
+  operator.kill();
+  await runPasses();
+  await runPasses();
+  assert.equal(conditionIn(world.cluster.status, 'AuthReady')?.reason, 'OperatorRefused');
+});

@@ -283,7 +283,7 @@ function isManaged({ spec }: EtcdCluster, { roles, users }: DeclaredAccess): boo
 
 /** A token shows it before the status does, as after an upgrade of the operator. */
 function usesAuth({ cluster, access }: ManagedCluster): boolean {
-  return cluster.status?.auth !== undefined || access.tokens.tokenOf(access.user()) !== undefined;
+  return cluster.status?.auth !== undefined || access.tokens.wasDemanded;
 }
 
 /** Prefers the leader. Learners and members without a quorum cannot make changes. */
