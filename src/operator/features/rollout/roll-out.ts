@@ -116,9 +116,11 @@ function updateMethod(
   if (isServing(member)) return 'exchange';
   const { givenImage, isUnstarted } = dataImageOf(input, member);
   const isNamed = cluster.status?.update?.failedMember === member.name;
+  // An open stream shows that the member runs, also if one answer is missed.
+  const isSilent = (member.report ?? member.logEnd) === undefined;
   const hasFailed = givenImage
     ? isUpdatedExceptImage(input, member) && (isUnstarted === true || staysDown(input, member))
-    : (member.pod && cannotStart(member)) || (isNamed && (!member.report || isDown(input, member)));
+    : (member.pod && cannotStart(member)) || (isNamed && (isSilent || isDown(input, member)));
   return hasFailed && mayLeave ? 'rebuild' : inPlace;
 }
 

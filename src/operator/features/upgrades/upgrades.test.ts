@@ -268,6 +268,13 @@ test('without autoRollback a failure is reported until the member comes up', () 
   assert.equal(stalled(passes.after(1, { 'main-2': on(next) })), 'no');
 });
 
+test('a rollback does not rebuild a member for one missed answer while its stream is open', () => {
+  const to = { image: 'etcd-ts:v0.99.0' };
+  const passes = failed(to);
+  passes.more = { streams: [streamOf('main-2', 3n, 1n, { damage: 'a record is damaged' })] };
+  assert.doesNotMatch(doing(passes.after(1, { 'main-2': on(to, {}) })), /remove-member/);
+});
+
 const rebuilt = 'retain-volume main-2, remove-member main-2';
 for (const [from, to, size, expected] of [
   ['v0.9.0', 'v0.9.1', 3, 'ensure-member main-2'],
