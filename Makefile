@@ -76,7 +76,7 @@ bench: $(installed) peers h2load ## throughput and latency beside Go etcd; rewri
 bench-quick: $(installed) peers h2load ## the same in a minute, printed only (ONLY=range,put)
 	npm run bench -- --quick
 
-budget: $(installed) ## counts the work of one write and of one idle second; needs strace
+budget: $(installed) ## counts the work of one write and of one idle second; needs strace and root
 	npm run budget
 
 age: $(installed) peers ## a store through 300 changes for each object, beside Go etcd: sizes, CPU, equal hashes (OBJECTS=5000, CHANGES=300)

@@ -10,7 +10,7 @@
  *   AGAINST=path[,path…]    other checkouts as opponents instead of Go etcd
  *   AGAINST=none            with ONLY=bystander, no opponent
  *   PAIRS=3                 the pairs of all but the long scenarios
- *   SECONDS_EACH=2          the length of a load; `apiserver`, `steady` and `idle` take many
+ *   SECONDS_EACH=2          the length of a load; `apiserver`, `steady`, `disk` and `idle` take many
  *   SEED=n                  the sizes and counts of an earlier run
  *   K8S_APISERVER=path      another kube-apiserver than the lab's, for the row `apiserver`
  *   BENCH_HUGE=1            adds the long scenarios, ten million keys and 20 GB of history
@@ -20,6 +20,7 @@ import { resolve } from 'node:path';
 import { systemRandom } from '../../src/base/random.ts';
 import { MemoryGroup } from '../support/processes/memory-group.ts';
 import { missingPeers, repositoryRoot } from '../support/processes/peers.ts';
+import { missingSmallVolumes } from '../support/storage/small-volume.ts';
 import { measuredBy } from '../support/text/marked-section.ts';
 import { chosenLoads, compareBystanders } from './bystander/table.ts';
 import { type Contender, goEtcd, install } from './contender.ts';
@@ -39,6 +40,7 @@ import { maintenanceScenarios } from './scenarios/maintenance.ts';
 import { podScenarios } from './scenarios/pod.ts';
 import { putScenarios } from './scenarios/put.ts';
 import { rangeScenarios } from './scenarios/range.ts';
+import { smallDiskScenarios } from './scenarios/small-disks.ts';
 import { steadyScenario } from './scenarios/steady.ts';
 import { watchScenarios } from './scenarios/watch.ts';
 
@@ -52,6 +54,7 @@ const all: readonly Scenario[] = [
   ...growthScenarios,
   ...controlPlaneScenarios,
   steadyScenario,
+  ...smallDiskScenarios,
   ...podScenarios,
   apiserverScenario,
 ];
@@ -82,10 +85,12 @@ const plan = {
 };
 
 const noApiserver = missingKubeApiserver();
+const noVolumes = missingSmallVolumes();
 
 function isChosen({ name, table, isLong, goals = [] }: Scenario): boolean {
   if (only.length > 0) return only.some((start) => name.startsWith(start));
   if (table === 'kubernetes') return !isQuick && noApiserver === false;
+  if (table === 'disks') return !isQuick && noVolumes === false;
   return isQuick ? goals.length > 0 : isHuge || !isLong;
 }
 
@@ -107,7 +112,8 @@ const run = describeRun(
 );
 
 function publish(row: Row): void {
-  if (!isPublished || row.pairs.length < publishedPairsMin) return;
+  const pairs = row.scenario.onePairOf && row.pairs.length > 0 ? plan.pairs : row.pairs.length;
+  if (!isPublished || pairs < publishedPairsMin) return;
   const tables = formatPublished(row);
   if (row.scenario !== apiserverScenario) publishRows('bench', tables, run);
   else publishRows('apiserver', tables, run.replace(/\.$/, `, ${kubeApiserverVersion()}.`));
@@ -139,7 +145,11 @@ const chosen = all.filter(isChosen);
 if (chosen.length === 0)
   refuse(`ONLY must match one of\n${all.map(({ name }) => name).join('\n')}`);
 if (noApiserver !== false && chosen.includes(apiserverScenario)) refuse(noApiserver);
+if (noVolumes !== false && chosen.some(({ table }) => table === 'disks'))
+  refuse(`a small disk ${noVolumes}`);
 console.log(`SEED=${plan.seed}`);
+if (noVolumes !== false && !isQuick && only.length === 0)
+  console.log(`The rows of small disks are left out: such a disk ${noVolumes}.`);
 if (noApiserver !== false && !isQuick && only.length === 0)
   console.log(`One row is left out, which ${noApiserver}.`);
 if (!MemoryGroup.isPossible())

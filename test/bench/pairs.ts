@@ -37,15 +37,17 @@ export async function compare(
 /** The side that goes first alternates. */
 async function measure(scenario: Scenario, runners: readonly Runner[], plan: Plan): Promise<Row> {
   const pairs: Pair[] = [];
-  for (let pair = 0; pair < (scenario.isLong ? 1 : plan.pairs); pair += 1) {
+  const { isLong, onePairOf = 0 } = scenario;
+  const limitMs = scenarioMsMax + onePairOf * plan.seconds * 1_000;
+  for (let pair = 0; pair < (isLong || onePairOf > 0 ? 1 : plan.pairs); pair += 1) {
     const figures: Record<Side, Figures> = { ours: {}, theirs: {} };
     const inOrder = pair % 2 === 0 ? runners : runners.toReversed();
     for (const turn of scenario.isSimultaneous ? [inOrder] : inOrder.map((one) => [one])) {
       let failure: string | undefined;
       const run = async (runner: Runner): Promise<void> => {
         try {
-          const late = setTimeout(scenarioMsMax, undefined, { ref: false }).then(() => {
-            throw new Error(`no result after ${scenarioMsMax / 1000} s`);
+          const late = setTimeout(limitMs, undefined, { ref: false }).then(() => {
+            throw new Error(`no result after ${limitMs / 1000} s`);
           });
           figures[runner.side] = await Promise.race([
             runner.run(scenario, { ...plan, pair }),

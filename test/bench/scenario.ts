@@ -6,7 +6,13 @@ export type Figures = {
   readonly perSecond?: number;
   readonly p50Ms?: number;
   readonly p99Ms?: number;
+  readonly p999Ms?: number;
   readonly worstMs?: number;
+  /** Like `worstMs`, for the tables that publish it. */
+  readonly longestMs?: number;
+  /** The requests and kilobytes that reach a member's disk, for one of what `perSecond` counts. */
+  readonly diskWrites?: number;
+  readonly diskKb?: number;
   /** CPU time of all members, and of the client, for one of what `perSecond` counts. */
   readonly cpuMicros?: number;
   readonly clientMicros?: number;
@@ -57,6 +63,8 @@ export type ServerSpec = {
   readonly isMutual?: boolean;
   /** Mutual TLS, and the variables, probes and streams that the operator's pods have. */
   readonly isPod?: boolean;
+  /** Each member has a volume of its own: `Target.volumes`. */
+  readonly hasVolumes?: boolean;
 };
 
 /** The tables of the report, in their order. */
@@ -64,6 +72,7 @@ export const tables = {
   everyday: 'Everyday loads',
   writing: 'Beside a writer',
   steady: 'At an ordinary rate',
+  disks: 'On small disks',
   rest: 'At rest',
   starts: 'Starts',
   ceiling: "The server's ceiling",
@@ -78,6 +87,8 @@ export type Scenario = {
   readonly server: ServerSpec;
   /** It takes too long for several pairs, so it runs only on request, once, and is not published. */
   readonly isLong?: boolean;
+  /** It runs for one pair, which lasts as long as this many loads of other rows. */
+  readonly onePairOf?: number;
   /** Both sides are measured at the same time, because they leave the machine almost idle. */
   readonly isSimultaneous?: boolean;
   readonly goals?: readonly Goal[];

@@ -10,6 +10,7 @@ import { EtcdClient } from '../support/etcd-client.ts';
 import { CertificateAuthority, type CertificateFiles } from '../support/network/certificates.ts';
 import { MemberProcess } from '../support/processes/member-process.ts';
 import { MemoryGroup } from '../support/processes/memory-group.ts';
+import { SmallVolume } from '../support/storage/small-volume.ts';
 import { until } from '../support/until.ts';
 import type { Contender } from './contender.ts';
 import { GrpcConnection } from './load/grpc-connection.ts';
@@ -23,6 +24,7 @@ type Settings = {
   readonly isSecured?: boolean;
   readonly isMutual?: boolean;
   readonly isPod?: boolean;
+  readonly hasVolumes?: boolean;
   /** A memory limit for each member. */
   readonly memberMib?: number;
   readonly flags?: readonly string[];
@@ -40,6 +42,8 @@ export class Target {
   readonly contender: Contender;
   readonly folder: string;
   readonly members: readonly MemberProcess[];
+  /** One for each member, or none. */
+  volumes: readonly SmallVolume[] = [];
   readonly podTraffic = new PodTraffic();
   readonly #mutualClients: EtcdClient[] = [];
   #client: EtcdClient | undefined;
@@ -58,6 +62,7 @@ export class Target {
     const securedPort = isSecured ? await freePort() : undefined;
     const mutual = settings.isMutual || isPod ? await issueMutualTls(folder, size) : undefined;
     const variables = [...(isPod ? serverVariables : []), ...(settings.variables?.(folder) ?? [])];
+    const volumes = Array.from({ length: settings.hasVolumes ? size : 0 }, () => new SmallVolume());
     const metricsPorts: number[] = [];
     const members: MemberProcess[] = [];
     for (let i = 1; i <= size; i += 1) {
@@ -78,7 +83,7 @@ export class Target {
           runBy: variables.length > 0 ? ['env', ...variables, ...(runBy ?? [])] : runBy,
           launcher: contender.launcher,
           name: `m${i}`,
-          dataDir: join(folder, `m${i}`),
+          dataDir: join(volumes[i - 1]?.folder ?? folder, `m${i}`),
           logPath: join(folder, `m${i}.log`),
           clientPort,
           peerPort: await freePort(),
@@ -86,6 +91,7 @@ export class Target {
       );
     }
     const target = new Target(contender, folder, members, securedPort);
+    target.volumes = volumes;
     target.#group = group;
     target.#limited = limited;
     target.#mutualTls = mutual;
@@ -230,6 +236,15 @@ export class Target {
     };
   }
 
+  /** What has reached a member's volume so far, on average over these members. */
+  writtenToDisk(members = this.members): { readonly writes: number; readonly bytes: number } {
+    const volumes = members.map((member) => this.volumes[this.members.indexOf(member)]);
+    const all = volumes.flatMap((volume) => volume?.written() ?? []);
+    const mean = (name: 'writes' | 'bytes') =>
+      all.reduce((sum, one) => sum + one[name], 0) / all.length;
+    return { writes: mean('writes'), bytes: mean('bytes') };
+  }
+
   logTail(): string {
     return this.members.map((member) => member.logTail(8)).join('\n');
   }
@@ -240,6 +255,7 @@ export class Target {
     await Promise.all(this.members.map((member) => member.kill('SIGKILL')));
     process.off('exit', this.#removeFolder);
     this.#removeFolder();
+    for (const volume of this.volumes) volume.remove();
     for (const group of [this.#group, ...this.#limited]) await group?.remove();
   }
 

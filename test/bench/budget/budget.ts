@@ -1,7 +1,8 @@
 /**
  * `make budget`: counts the work of one idle second and of one write that shares no batch, on the
  * leader and a follower of three members. They run as the operator's pods do: with mutual TLS,
- * probes and the operator's stream. It needs strace. LAUNCHER names another build.
+ * probes and the operator's stream. It needs strace, and root for a volume of each member's own, on
+ * which it counts what reaches the disk. LAUNCHER names another build.
  *
  * The least possible work is reasoned, not measured: it allows one read or write for each message,
  * and a thread for the sync. Copies are those in JavaScript, and a probe comes on top.
@@ -14,6 +15,7 @@
  *   writes to peers              4 / 1      20 / 10
  *   hand-overs between threads   2 / 2      0
  *   copies of the value          3 / 2
+ *   writes to the disk           2 / 2      0           the log's record, and a flush
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -37,7 +39,7 @@ type Counts = Record<string, number>;
 const variables = () => [`NODE_OPTIONS=--import=${import.meta.resolve('./probe.ts')}`];
 const cluster = await Target.start(
   { name: 'etcd-ts', launcher: etcdTs },
-  { members: 3, quotaGib: 2, isPod: true, variables },
+  { members: 3, quotaGib: 2, isPod: true, hasVolumes: true, variables },
 );
 try {
   await printBudget();
@@ -81,8 +83,12 @@ async function printBudget(): Promise<void> {
 /** Wake-ups come first, because strace puts a thread to sleep at each system call. */
 async function countPerSecond(member: MemberProcess): Promise<Counts> {
   const [wakeUpsBefore, cpuBefore] = [cluster.wakeUps([member]), cluster.cpuSeconds([member])];
+  const diskBefore = cluster.writtenToDisk([member]);
   await sleep(seconds * 1_000);
+  const disk = cluster.writtenToDisk([member]);
   const untraced = {
+    'writes to the disk': disk.writes - diskBefore.writes,
+    'KiB to the disk': (disk.bytes - diskBefore.bytes) / 1024,
     'wake-ups': cluster.wakeUps([member]) - wakeUpsBefore,
     'CPU ms': (cluster.cpuSeconds([member]) - cpuBefore) * 1_000,
   };
