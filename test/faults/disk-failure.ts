@@ -11,11 +11,15 @@ import { Churn } from './churn.ts';
 import { Ledger } from './crash/ledger.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
-const valueBytes = 20_000;
 const writersMax = 8;
 
 /** Writes until the member ends or `count` writes are acknowledged. */
-export async function write(member: MemberProcess, ledger: Ledger, count: number): Promise<void> {
+export async function write(
+  member: MemberProcess,
+  ledger: Ledger,
+  count: number,
+  valueBytes = 20_000,
+): Promise<void> {
   const client = new EtcdClient(member.endpoint, 5_000);
   const enough = ledger.acknowledgedCount + count;
   const goesOn = (): boolean => member.isRunning && ledger.acknowledgedCount < enough;

@@ -4,9 +4,22 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  closeSync,
+  fdatasyncSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { canWriteBack, writeBack } from '../../src/etcd/storage/file-system/range-writeback.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
 import { missingForThinDisk, ThinDisk } from '../support/storage/thin-disk.ts';
 import { until } from '../support/until.ts';
@@ -43,6 +56,53 @@ test('one write to the log fails, and the next restarts lose nothing', { skip },
       });
     });
   }
+});
+
+test('the first write to new blocks of a growing segment fails, and no restart loses anything', {
+  skip,
+}, async (t) => {
+  await withCluster(t, { size: 1, flags: ['--max-wals=1'] }, async (cluster) => {
+    const member = cluster.member(0);
+    await member.stop();
+    const wal = join(member.config.dataDir, 'member/wal');
+    const before = join(cluster.folder, 'wal-before');
+    execFileSync('cp', ['-a', wal, before]);
+    await ThinDisk.with(cluster.folder, wal, 500, async (disk) => {
+      execFileSync('cp', ['-a', '--sparse=never', `${before}/.`, wal]);
+      const ledger = new Ledger('w/');
+      await cluster.restart(member);
+      await write(member, ledger, 60, 300_000);
+      const segment = join(wal, readdirSync(wal).findLast((name) => name.endsWith('.wal')) ?? '');
+      assert.ok(statSync(segment).size < 8_000_000, 'the second segment has no zeros');
+      disk.fillUp(1_000_000);
+      await write(member, ledger, 10_000, 300_000);
+      assert.match(await member.exited(), /^code [1-9]/);
+      disk.heal();
+      await goOnAndRestart(t, cluster, disk, ledger);
+    });
+  });
+});
+
+test('a write that fails while it is sent ahead of a sync still fails that sync', {
+  skip,
+}, async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'sent-ahead-'));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  mkdirSync(join(folder, 'disk'));
+  await ThinDisk.with(folder, join(folder, 'disk'), 100, async (disk) => {
+    const [own, other] = ['w', 'r'].map((mode) => openSync(join(folder, 'disk/file'), mode));
+    assert.ok(own !== undefined && other !== undefined && canWriteBack());
+    try {
+      disk.fillUp(0);
+      writeSync(own, Buffer.alloc(1_000_000, 1));
+      await writeBack(other, [{ position: 0, bytes: 1_000_000 }]);
+      // Had the pages not been sent yet, the sync would now write them and succeed.
+      disk.heal();
+      assert.throws(() => fdatasyncSync(own), /EIO|ENOSPC/);
+    } finally {
+      for (const fd of [own, other]) closeSync(fd);
+    }
+  });
 });
 
 for (const failure of failures) {

@@ -105,12 +105,13 @@ test('a native call is used only if the filter allows it', { skip }, () => {
   const without = (...calls: string[]) => usual.filter((call) => !calls.includes(call));
   const program = `import { findNativeCalls } from './src/base/system/c-library.ts';
     console.log(JSON.stringify(await findNativeCalls()));`;
+  const all = ['mincore', 'posix_fadvise', 'sync_file_range'];
   for (const [action, calls, unused] of [
     [kill, [...usual, 'mincore'], []],
     [failWithEperm, usual, ['mincore']],
-    [kill, without('fadvise64'), ['mincore', 'posix_fadvise']],
+    [kill, without('fadvise64'), all],
     // The child cannot be started.
-    [failWithEperm, [...without('socketpair'), 'mincore'], ['mincore', 'posix_fadvise']],
+    [failWithEperm, [...without('socketpair'), 'mincore'], all],
   ] as const) {
     const [first, ...rest] = filtered(action, calls);
     const node = [process.execPath, '--input-type=module', '--eval', program];

@@ -28,7 +28,7 @@ export const longSuitesByPart = {
   'k8s-sites': ['e2e-standby', 'e2e-lost-site'],
   'k8s-nodes': ['e2e-nodes', 'e2e-control-plane', 'e2e-rollback'],
   'k8s-platforms': ['e2e-1.30', 'e2e-1.35', 'e2e-ipv6', 'e2e-takeover'],
-  'k8s-lab': ['apiserver', 'e2e-disks', 'e2e-outages'],
+  'k8s-lab': ['apiserver', 'small-disk', 'e2e-disks', 'e2e-outages'],
 };
 
 /** The long suites that no release waits for, each with the suites of a part that keep its claim. */

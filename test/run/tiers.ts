@@ -490,6 +490,13 @@ export const longSuites: readonly Suite[] = [
     missing: missingRoot,
   },
   {
+    name: 'small-disk',
+    shows: `Three members with TLS on volumes of 120 writes a second take 40 puts a second through a
+      compaction, a defragmentation, a backup and a member's replacement. It needs cgroup v1.`,
+    files: ['test/faults/small-disk/*.test.ts'],
+    tools: withPeers,
+  },
+  {
     name: 'ride',
     shows: `Applications in Go, Python and JSON see what a table expects while one member fails,
       all disks are slow or the quorum is lost. None loses a lease or lock that it keeps on Go

@@ -136,6 +136,8 @@ function drawLimits(world: World, snapshotHoldMs: number, isLoadShort: boolean):
     logCutEntries: world.pick([1, 5]),
     walSegmentBytes: world.pick([8_192, 32_768]),
     walFillStepBytes: 4_096,
+    // Busy members then get segments that grow.
+    walLargeWriteBytes: 300,
     snapshotRetryMs: { min: 50, max: 400 },
     snapshotRoom: { spareBytes: 8_192, stepBytes: 4_096, refusedMs: 1_000 },
     commit: {

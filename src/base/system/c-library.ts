@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import type * as Ffi from 'node:ffi';
 import { readIfThere } from './read-if-there.ts';
 
-const signatures = {
+export const signatures = {
   close: { arguments: ['int32'], return: 'int32' },
   getpagesize: { arguments: [], return: 'int32' },
   madvise: { arguments: ['uint64', 'uint64', 'int32'], return: 'int32' },
@@ -21,6 +21,7 @@ const signatures = {
     return: 'int64',
   },
   socket: { arguments: ['int32', 'int32', 'int32'], return: 'int32' },
+  sync_file_range: { arguments: ['int32', 'int64', 'int64', 'uint32'], return: 'int32' },
 } as const;
 
 type Name = keyof typeof signatures;
@@ -34,6 +35,7 @@ type Functions = Ffi.DynamicLibraryResult<typeof signatures>['functions'];
  */
 const trials: Partial<Record<Name, string>> = {
   posix_fadvise: "c.posix_fadvise(fs.openSync('/dev/null'), 0n, 0n, 0) === 0",
+  sync_file_range: "c.sync_file_range(fs.openSync('/'), 0n, 0n, 0) === 0",
   mincore: 'c.mincore(0n, 0n, new Uint8Array(1)) === 0',
 };
 /** A child that takes longer counts as killed. Only a starved machine comes near it. */

@@ -393,6 +393,8 @@ export const limits = Object.freeze({
   walSegmentsKeptDefault: 5,
   /** Zeros per fsync when preallocating a segment, unless appends outrun it; they wait for each. */
   walFillStepBytes: 512 * 1024,
+  /** From this average size of its writes on, the log lets a segment grow instead of filling it. */
+  walLargeWriteBytes: 256 * 1024,
   /** Appends waiting for the disk. Consensus awaits each, so more indicate a bug and fail. */
   walWaitingAppendsMax: 10_000,
   /**

@@ -235,7 +235,7 @@ export class SnapshotPolicy {
 
   async #checkpoint(position: AppliedPosition): Promise<void> {
     const bytes = this.#bytesSinceMarker;
-    await this.#options.state.checkpoint();
+    await this.#options.state.checkpoint('routine');
     // A snapshot was installed meanwhile. An older marker written after the snapshot's would make
     // the next start replay across a gap in the log.
     if (position.index <= this.#checkpointed) return;

@@ -88,6 +88,10 @@ export async function openMember(
       clock,
       segmentBytes: environment.limits.walSegmentBytes,
       fillStepBytes: environment.limits.walFillStepBytes,
+      // With that fault of ext4, a sync of a growing file may lose the file's new size.
+      largeWriteBytes: storage.warnings.some(({ name }) => name === 'ext4-fast-commit')
+        ? Number.POSITIVE_INFINITY
+        : environment.limits.walLargeWriteBytes,
       segmentsKept: config.walFilesMax,
       isSynced: config.isSynced,
       metrics: walMetrics(metrics, storage),

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { exitError } from '../../base/reports/exit-reason.ts';
 import { DamageError, EtcdError, LoadingError } from '../../proto/errors.ts';
 import type { Snapshot } from '../../proto/generated/raftpb.ts';
-import type { Backend } from '../storage/backend/backend.ts';
+import type { Backend, Urgency } from '../storage/backend/backend.ts';
 import { indexOfState } from '../storage/data-dir/data-dir.ts';
 import {
   isMarkedAsReplica,
@@ -146,8 +146,8 @@ export class LiveState {
   }
 
   /** Makes everything applied so far survive a power loss. */
-  checkpoint(): Promise<void> {
-    const done = this.#current.backend.checkpoint();
+  checkpoint(urgency?: Urgency): Promise<void> {
+    const done = this.#current.backend.checkpoint(urgency);
     return this.#settings.meter?.synced(done) ?? done;
   }
 

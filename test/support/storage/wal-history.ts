@@ -76,8 +76,11 @@ export async function assertKept(disk: MemoryDisk, history: History, note: strin
   if (history.promised > 0) assert.equal(opened.hardState.term, 1, note);
 }
 
-export function newHistory(releases = true, segmentBytes = SEGMENT_BYTES): History {
-  const options = { segmentBytes, segmentsKept: 1 };
+/** The history's writes average about this size, so some segments grow and some get zeros. */
+export const growing: WalOptions = { largeWriteBytes: 450, fillStepBytes: 512 };
+
+export function newHistory(releases = true, more: WalOptions = {}): History {
+  const options = { segmentBytes: SEGMENT_BYTES, segmentsKept: 1, ...more };
   return { asked: [], promised: 0, released: 0, created: false, releases, options };
 }
 

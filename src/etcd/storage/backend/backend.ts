@@ -246,7 +246,7 @@ export interface Backend {
    * After it resolves, everything committed before the call survives a power loss. Writes and reads
    * go on meanwhile. Rejects when the disk failed; the member must then stop.
    */
-  checkpoint(): Promise<void>;
+  checkpoint(urgency?: Urgency): Promise<void>;
   /** Bytes of the file. */
   sizeBytes(): number;
   /** Bytes of the file that are neither free pages nor slack. Costs a walk over the free list. */
@@ -264,6 +264,12 @@ export interface Backend {
   /** Checkpoints, then closes. */
   close(): Promise<void>;
 }
+
+/**
+ * On a slow disk, a `routine` checkpoint spreads its writes over several seconds. One that is
+ * `awaited`, which is the default, goes as fast as the log allows, and hurries any earlier one.
+ */
+export type Urgency = 'routine' | 'awaited';
 
 /** One change; `key` and `value` are larger buffers that contain it at the given offsets. */
 export type ChangeRef = {
@@ -295,6 +301,8 @@ export interface CommittingBackend extends Backend {
   readonly latest: ReadTxn;
   /** True from a call of `checkpoint` until it has chosen its state. */
   readonly awaitsCheckpoint: boolean;
+  /** True while a checkpoint writes to a slow disk. Each commit meanwhile gives it more to write. */
+  readonly isPacing?: boolean | undefined;
   /**
    * Commits the parts in order, each as one atomic transaction; no checkpoint falls between them.
    * Until it settles, their bytes must not change and neither `commit` nor `write` may be called.

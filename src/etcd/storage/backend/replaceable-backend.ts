@@ -10,6 +10,7 @@ import {
   type PinnedRead,
   type RangeToLoad,
   type ReadTxn,
+  type Urgency,
   type WriteTxn,
 } from './backend.ts';
 import {
@@ -222,10 +223,10 @@ export class ReplaceableBackend implements Backend {
     await this.#live.backend.drain(only);
   }
 
-  async checkpoint(): Promise<void> {
+  async checkpoint(urgency?: Urgency): Promise<void> {
     while (this.#swapping !== undefined) await this.#swapping;
     if (this.#failure !== undefined) throw this.#failure;
-    const running = this.#live.backend.checkpoint();
+    const running = this.#live.backend.checkpoint(urgency);
     this.#checkpoints.add(running);
     try {
       await running;

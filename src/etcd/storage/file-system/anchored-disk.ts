@@ -1,7 +1,9 @@
 import fs from 'node:fs';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { systemClock } from '../../../base/clock.ts';
 import type { Disk, DiskFile, DiskLock, OpenMode } from './disk.ts';
+import { DiskShare } from './disk-share.ts';
 import { nodeDisk, openFile } from './node-disk.ts';
 
 /** An open folder. `route` leads to it through its descriptor, or else is its path. */
@@ -16,6 +18,7 @@ type Anchor = { readonly path: string; readonly fd: number; readonly route: stri
  * through the folder's descriptor. Elsewhere that one call can reach the other folder.
  */
 export class AnchoredDisk implements Disk {
+  readonly share = new DiskShare(systemClock);
   readonly #descriptorsDir: string;
   /** A folder comes before its parents. */
   readonly #anchors: Anchor[] = [];

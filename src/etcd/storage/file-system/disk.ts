@@ -1,3 +1,5 @@
+import type { DiskShare } from './disk-share.ts';
+
 /**
  * The file system operations that the server needs. The interface is small enough to simulate in
  * memory, where a test can cut the power between any two calls.
@@ -7,6 +9,8 @@
  * it immediately. Creating, renaming or removing a name is durable only after `syncDir`.
  */
 export interface Disk {
+  /** A running member's disk has it. Large writes then leave room for the log. */
+  readonly share?: DiskShare;
   /** Names in a folder, sorted. A folder that does not exist is an error. */
   list(dir: string): Promise<readonly string[]>;
   exists(path: string): Promise<boolean>;

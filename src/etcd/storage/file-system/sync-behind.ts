@@ -1,4 +1,8 @@
 import type { DiskFile } from './disk.ts';
+import type { DiskShare } from './disk-share.ts';
+
+/** What a slow disk gets between two writes of the log: 40 ms at 25 MB a second. */
+const portionBytes = 1024 * 1024;
 
 /**
  * Writes a large file in batches, and syncs one while the next is being written. A single sync at
@@ -6,12 +10,14 @@ import type { DiskFile } from './disk.ts';
  */
 export class SyncBehind {
   readonly #file: DiskFile;
+  readonly #share: DiskShare | undefined;
   #writing = Promise.resolve();
   #syncing = Promise.resolve();
   #isWriting = false;
 
-  constructor(file: DiskFile) {
+  constructor(file: DiskFile, share: DiskShare | undefined) {
     this.#file = file;
+    this.#share = share;
   }
 
   get isWriting(): boolean {
@@ -44,7 +50,14 @@ export class SyncBehind {
   }
 
   async #write(bytes: Uint8Array, position: number, isSynced: boolean): Promise<void> {
-    await this.#file.write(bytes, position);
+    let at = 0;
+    for (; at < bytes.length && this.#share?.isContended === true; at += portionBytes) {
+      await this.#syncing;
+      await this.#share.gap();
+      await this.#file.writeDurably(bytes.subarray(at, at + portionBytes), position + at);
+    }
+    if (at >= bytes.length) return;
+    await this.#file.write(bytes.subarray(at), position + at);
     if (!isSynced) return;
     await this.#syncing;
     this.#syncing = this.#file.sync();

@@ -44,7 +44,7 @@ export async function writeChunks(
   // Never write through a planted link, or inherit the permissions of an existing file.
   await disk.remove(temporary);
   const file = await disk.open(temporary, 'create');
-  const writes = new SyncBehind(file);
+  const writes = new SyncBehind(file, disk.share);
   const writer = new BatchWriter(writes);
   try {
     for await (const chunk of chunks) await writer.add(chunk);

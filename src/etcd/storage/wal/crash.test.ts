@@ -5,6 +5,7 @@ import { CrashError, CrashingDisk } from '../../../../test/support/storage/crash
 import type { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import {
   assertKept,
+  growing,
   type History,
   newDisk,
   newHistory,
@@ -12,13 +13,14 @@ import {
 } from '../../../../test/support/storage/wal-history.ts';
 import { type Random, seededRandom } from '../../../base/random.ts';
 import type { Disk } from '../file-system/disk.ts';
+import type { WalOptions } from './wal.ts';
 
 const SEEDS = rounds(4);
 
 /** How many operations two runs, one after the other, need when nothing goes wrong. */
-async function countOperations(): Promise<number> {
+async function countOperations(options: WalOptions = {}): Promise<number> {
   const disk = await newDisk();
-  const history = newHistory();
+  const history = newHistory(true, options);
   let operations = 0;
   for (let i = 0; i < 2; i += 1) {
     const counting = new CrashingDisk(disk, Number.POSITIVE_INFINITY, seededRandom(0));
@@ -28,35 +30,37 @@ async function countOperations(): Promise<number> {
   return operations;
 }
 
-test('every acknowledged append survives a power loss at any operation', async () => {
-  const operations = await countOperations();
-  assert.ok(operations > 50, `only ${operations} operations to crash at`);
-  for (let seed = 1; seed <= SEEDS; seed += 1) {
-    for (let crashAt = 1; crashAt <= operations; crashAt += 1) {
-      const note = `seed ${seed}, crash at operation ${crashAt}`;
-      const disk = await newDisk();
-      const random = seededRandom(seed * 1000 + crashAt);
-      const history = newHistory();
-      await runUntilCrash(disk, history, crashAt, random);
-      disk.crash(seed === 1 ? undefined : random);
-      await assertKept(disk, history, note);
+for (const [files, options] of Object.entries({ 'filled files': {}, 'growing files': growing })) {
+  test(`${files}: every acknowledged append survives a power loss at any operation`, async () => {
+    const operations = await countOperations(options);
+    assert.ok(operations > 50, `only ${operations} operations to crash at`);
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      for (let crashAt = 1; crashAt <= operations; crashAt += 1) {
+        const note = `seed ${seed}, crash at operation ${crashAt}`;
+        const disk = await newDisk();
+        const random = seededRandom(seed * 1000 + crashAt);
+        const history = newHistory(true, options);
+        await runUntilCrash(disk, history, crashAt, random);
+        disk.crash(seed === 1 ? undefined : random);
+        await assertKept(disk, history, note);
+      }
     }
-  }
-});
+  });
 
-test('a crash during the recovery from a crash loses nothing either', async () => {
-  for (let seed = 1; seed <= rounds(20); seed += 1) {
-    const random = seededRandom(seed);
-    const disk = await newDisk();
-    const history = newHistory();
-    for (let crash = 0; crash < 6; crash += 1) {
-      await runUntilCrash(disk, history, 1 + random.below(30), random);
-      disk.crash(random);
-      await assertKept(disk, history, `seed ${seed}, crash ${crash}`);
-      disk.kill();
+  test(`${files}: a crash during the recovery from a crash loses nothing either`, async () => {
+    for (let seed = 1; seed <= rounds(20); seed += 1) {
+      const random = seededRandom(seed);
+      const disk = await newDisk();
+      const history = newHistory(true, options);
+      for (let crash = 0; crash < 6; crash += 1) {
+        await runUntilCrash(disk, history, 1 + random.below(30), random);
+        disk.crash(random);
+        await assertKept(disk, history, `seed ${seed}, crash ${crash}`);
+        disk.kill();
+      }
     }
-  }
-});
+  });
+}
 
 for (const skipped of ['sync', 'sync-dir'] as const) {
   test(`the crash test notices a disk that skips ${skipped}`, async () => {

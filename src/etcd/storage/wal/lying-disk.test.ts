@@ -4,19 +4,21 @@ import { rounds } from '../../../../test/support/rounds.ts';
 import type { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import {
   assertKept,
+  growing,
   type History,
   newDisk,
   newHistory,
   writeHistory,
 } from '../../../../test/support/storage/wal-history.ts';
 import { type Random, seededRandom } from '../../../base/random.ts';
+import type { WalOptions } from './wal.ts';
 
 /** Two runs over one disk; the second one reads what the first one left. */
 const RUNS = 2;
 
-async function countSyncs(segmentBytes: number): Promise<number> {
+async function countSyncs(options: WalOptions): Promise<number> {
   const disk = await newDisk();
-  const history = newHistory(false, segmentBytes);
+  const history = newHistory(false, options);
   for (let i = 0; i < RUNS; i += 1) await writeHistory(disk, history);
   return disk.syncs;
 }
@@ -40,13 +42,18 @@ function loseCache(disk: MemoryDisk, random: Random | undefined): void {
   else disk.crash(random);
 }
 
-for (const { name, liesBefore, segmentBytes } of [
-  { name: 'in a log of many files', liesBefore: false, segmentBytes: 2_048 },
-  { name: 'in a log of one file', liesBefore: false, segmentBytes: 65_536 },
-  { name: 'after one that was confirmed and not done', liesBefore: true, segmentBytes: 65_536 },
+for (const { name, liesBefore, options } of [
+  { name: 'in a log of many files', liesBefore: false, options: { segmentBytes: 2_048 } },
+  { name: 'in a log of growing files', liesBefore: false, options: growing },
+  { name: 'in a log of one file', liesBefore: false, options: { segmentBytes: 65_536 } },
+  {
+    name: 'after one that was confirmed and not done',
+    liesBefore: true,
+    options: { segmentBytes: 65_536 },
+  },
 ]) {
   test(`whichever sync fails once, ${name}: what was promised before and after a restart outlives the cache`, async () => {
-    const syncs = await countSyncs(segmentBytes);
+    const syncs = await countSyncs(options);
     assert.ok(syncs > 10, `only ${syncs} syncs to fail`);
     let ended = 0;
     for (let seed = 1; seed <= rounds(3); seed += 1) {
@@ -54,7 +61,7 @@ for (const { name, liesBefore, segmentBytes } of [
         const note = `seed ${seed}, sync ${failing} failed`;
         const random = seed === 1 ? undefined : seededRandom(seed * 1000 + failing);
         const disk = await newDisk();
-        const history = newHistory(seed % 2 === 0, segmentBytes);
+        const history = newHistory(seed % 2 === 0, options);
         if (liesBefore) disk.lieAtSync(failing - 1);
         disk.failSync(failing, random);
         if (await runUntilFailure(disk, history)) ended += 1;
@@ -86,7 +93,7 @@ test('a disk that fails again and again during the starts loses nothing either',
 
 test('entries whose sync failed are durable after a start whose first sync fails too', async () => {
   const disk = await newDisk();
-  const history = newHistory(false, 65_536);
+  const history = newHistory(false, { segmentBytes: 65_536 });
   await writeHistory(disk, history);
   // The first sync belongs to the start, the second to an append.
   disk.failSync(2);

@@ -63,7 +63,7 @@ export type SegmentEnd = {
   readonly torn: string | undefined;
   /** True if only preallocated zeros follow the last record. */
   readonly isEmptyBehind: boolean;
-  /** Every block up to this offset has been written before; 0 if unknown. */
+  /** The file's size if it ends with our own records, and otherwise 0. */
   readonly filledBytes: number;
 };
 

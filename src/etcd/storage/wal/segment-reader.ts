@@ -73,8 +73,8 @@ export class SegmentReader {
   }
 
   /**
-   * True if the last records come from a writer that marks, and so has zero-filled the whole file.
-   * Go etcd does not: it extends a file that it reopens with blocks that were never written.
+   * True if the last records come from a writer that marks. A file of a segment's size was then
+   * filled with zeros. Go etcd gives a file that size with blocks that were never written.
    */
   get endsOwn(): boolean {
     return this.#endsOwn;

@@ -32,21 +32,12 @@ export function isTemporary(name: string): boolean {
 /**
  * Durably fills [from, to) with zeros. Syncing an overwrite changes no metadata and costs about a
  * tenth of syncing a growing file, and the space is guaranteed when an append needs it. Node has no
- * fallocate, which would leave the blocks marked unwritten anyway. The steps are small so that
- * appends to another file do not queue behind tens of megabytes. They grow while the zeros are
- * behind the offset that `dueAt` returns.
+ * fallocate, which would leave the blocks marked unwritten anyway.
  */
-export async function fillWithZeros(
-  file: DiskFile,
-  from: number,
-  to: number,
-  stepBytes: number,
-  dueAt: () => number = () => 0,
-): Promise<void> {
-  for (let at = from; at < to; ) {
-    const step = zeros(Math.min(to - at, Math.max(stepBytes, dueAt() - at)));
-    await file.writeDurably(step, at);
-    at += step.length;
+export async function fillWithZeros(file: DiskFile, from: number, to: number): Promise<void> {
+  sharedZeros ??= Buffer.alloc(zerosBytesMax);
+  for (let at = from; at < to; at += zerosBytesMax) {
+    await file.writeDurably(sharedZeros.subarray(0, to - at), at);
   }
 }
 
@@ -54,11 +45,12 @@ const zerosBytesMax = 4 * 1024 * 1024;
 /** Never written to, so the system gives it no memory. */
 let sharedZeros: Buffer | undefined;
 
-/** May return fewer. */
-function zeros(count: number): Buffer {
-  sharedZeros ??= Buffer.alloc(zerosBytesMax);
-  return sharedZeros.subarray(0, count);
-}
+export type PreparedSegment = {
+  readonly file: DiskFile;
+  readonly path: string;
+  /** The file's size. It has only zeros. */
+  readonly filledBytes: number;
+};
 
 /**
  * Preallocates the next segment as `0.tmp` or `1.tmp` while the current one fills up. Rotating then
@@ -69,10 +61,10 @@ export class SegmentPipeline {
   readonly #dir: string;
   readonly #segmentBytes: number;
   readonly #stepBytes: number;
-  readonly #stop = new AbortController();
+  /** The file after the last step that was started. */
   #next: Promise<PreparedSegment> | undefined;
-  /** How much of the next segment should be filled by now. */
-  #dueBytes = 0;
+  /** Undefined while a step runs, and after one has failed. */
+  #filledBytes: number | undefined = 0;
 
   constructor(disk: Disk, dir: string, segmentBytes: number, stepBytes: number) {
     this.#disk = disk;
@@ -82,59 +74,69 @@ export class SegmentPipeline {
   }
 
   /**
-   * Makes the file for `seq` while the current segment fills from one quarter to three quarters. In
-   * steps of a fixed size, large appends would outrun it. A failure is reported by `take`.
+   * Starts one step of zeros if the file for `seq` has fewer than `dueBytes`. The log calls this
+   * after each of its writes, so its next write waits behind one step at most. A step is larger only
+   * if the zeros are behind. A failure is reported by `take`.
    */
-  prepare(seq: number, usedBytes: number): void {
-    this.#dueBytes = 2 * (usedBytes - this.#segmentBytes / 4);
-    if (this.#dueBytes < 0 || this.#next !== undefined) return;
-    this.#next = this.#make(seq);
-    this.#next.catch(() => {});
+  prepare(seq: number, dueBytes: number): void {
+    const filled = this.#filledBytes;
+    if (filled === undefined) return;
+    const missingBytes = Math.min(dueBytes, this.#segmentBytes) - filled;
+    if (missingBytes <= 0) return;
+    const stepBytes = Math.max(this.#stepBytes, Math.min(missingBytes, zerosBytesMax));
+    this.#filledBytes = undefined;
+    const next = this.#fill(this.#next ?? this.#create(seq), filled + stepBytes);
+    this.#next = next;
+    next.then(
+      ({ filledBytes }) => {
+        if (this.#next === next) this.#filledBytes = filledBytes;
+      },
+      () => {},
+    );
   }
 
-  async take(seq: number): Promise<PreparedSegment> {
-    this.prepare(seq, this.#segmentBytes);
-    const next = this.#next as Promise<PreparedSegment>;
-    this.#next = undefined;
-    return await next.catch((error: unknown) => {
+  /** The file has at least `dueBytes` of zeros, or a whole segment of them. */
+  async take(seq: number, dueBytes: number): Promise<PreparedSegment> {
+    const begun = this.#next?.catch((error: unknown) => {
       // The attempt may have been long ago, and the volume may have room by now.
-      if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return this.#make(seq);
+      if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return this.#create(seq);
       throw error;
     });
+    [this.#next, this.#filledBytes] = [undefined, 0];
+    return await this.#fill(begun ?? this.#create(seq), dueBytes);
   }
 
-  /** Ends the work under way and removes its file; what cannot be removed is removed by the next open. */
+  /** Removes the unused file. What cannot be removed is removed by the next open. */
   async close(): Promise<void> {
-    this.#stop.abort(new Error('the log is closing'));
-    const next = this.#next;
-    if (next === undefined) return;
     try {
-      const prepared = await next;
-      await prepared.file.close();
-      await this.#disk.remove(prepared.path);
+      if (this.#next !== undefined) await this.#discard(await this.#next);
     } catch {
-      // The preallocation was aborted above, or failed and no longer matters.
+      // The preallocation has failed, which no longer matters.
     }
   }
 
-  async #make(seq: number): Promise<PreparedSegment> {
+  async #create(seq: number): Promise<PreparedSegment> {
     const path = `${this.#dir}/${seq % 2}.tmp`;
-    const file = await this.#disk.open(path, 'create');
+    return { file: await this.#disk.open(path, 'create'), path, filledBytes: 0 };
+  }
+
+  async #fill(begun: Promise<PreparedSegment>, toBytes: number): Promise<PreparedSegment> {
+    const segment = await begun;
+    const filledBytes = Math.max(segment.filledBytes, Math.min(toBytes, this.#segmentBytes));
     try {
-      await fillWithZeros(file, 0, this.#segmentBytes, this.#stepBytes, () => {
-        this.#stop.signal.throwIfAborted();
-        return this.#dueBytes;
-      });
+      await fillWithZeros(segment.file, segment.filledBytes, filledBytes);
     } catch (error) {
-      await file.close();
-      await this.#disk.remove(path);
+      await this.#discard(segment);
       throw error;
     }
-    return { file, path };
+    return { ...segment, filledBytes };
+  }
+
+  async #discard({ file, path }: PreparedSegment): Promise<void> {
+    await file.close();
+    await this.#disk.remove(path);
   }
 }
-
-export type PreparedSegment = { readonly file: DiskFile; readonly path: string };
 
 function hex16(value: number): string {
   return value.toString(16).padStart(16, '0');

@@ -68,8 +68,8 @@ function isWhole({ end }: ReplayResult): boolean {
 function canStay(replayed: ReplayResult, segmentBytes: number): boolean {
   const { filledBytes } = replayed.end;
   const madeBytes = filledBytes === limits.walFormerSegmentBytes ? filledBytes : segmentBytes;
-  // The last write may have gone beyond the size that the file was filled to.
-  return replayed.offset <= madeBytes && madeBytes <= filledBytes && isWhole(replayed);
+  // A file of another size has grown by its writes, and the last of them may have failed.
+  return filledBytes === madeBytes && isWhole(replayed);
 }
 
 async function maybeRewriteAsRead(

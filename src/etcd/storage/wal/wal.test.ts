@@ -3,6 +3,7 @@ import test from 'node:test';
 import fc from 'fast-check';
 import { loggingDisk } from '../../../../test/support/storage/logging-disk.ts';
 import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { silentLog } from '../../../base/log.ts';
 import { seededRandom } from '../../../base/random.ts';
 import type { Entry, HardState } from '../../../proto/generated/raftpb.ts';
@@ -563,6 +564,7 @@ test('the next segment is filled without a gap, in larger steps only if appends 
     const wal = await Wal.create(DIR, metadata, disk, options);
     for (let index = 1; index * entryBytes <= options.segmentBytes; index++) {
       await wal.append([entry(index, 1, entryBytes)], undefined, true);
+      await yieldToLoop();
     }
     await wal.close();
     const writes = lines.join('\n').matchAll(/write durably \S+\/1\.tmp (\d+) bytes at (\d+)/g);

@@ -5,7 +5,7 @@ import type { Entry, HardState } from '../../../proto/generated/raftpb.ts';
 import { encodeSnapshot, type Snapshot as WalSnapshot } from '../../../proto/generated/walpb.ts';
 import { limits } from '../../config/limits.ts';
 import type { Disk, DiskFile, DiskLock } from '../file-system/disk.ts';
-import { RecordEncoder, RecordType } from './record.ts';
+import { LENGTH_FIELD_BYTES, RecordEncoder, RecordType } from './record.ts';
 import { type Position, replaySegments, segmentsFrom } from './replay.ts';
 import {
   fillWithZeros,
@@ -22,6 +22,8 @@ export type WalOptions = {
   readonly segmentBytes?: number;
   /** The smallest step in which the next segment is filled. */
   readonly fillStepBytes?: number;
+  /** While durable writes average this size, the next segment gets no zeros. */
+  readonly largeWriteBytes?: number;
   /** Segments kept even when no longer needed; etcd's `--max-wals`. 0 keeps all. */
   readonly segmentsKept?: number;
   /** If false, the disk skips syncs: the WAL writes no marks and tolerates holes when opened. */
@@ -88,10 +90,23 @@ export class Wal {
   /** The last segment is durable up to this offset. */
   #syncedOffset: number;
   readonly #isSyncing: boolean;
-  /** Marks imply that the file was zero-filled, so an unfilled file gets no marks. */
+  /**
+   * A start takes a file with marks and of a segment's exact size for one that was filled with
+   * zeros. So a file that was found unfilled gets no marks.
+   */
   #marksSyncs: boolean;
-  /** True until the first rotation: a segment from before may be longer than ours are. */
-  #isTailFound = true;
+  /** Writes beyond this offset make the last segment grow. One from before the start is not extended. */
+  #filledBytes: number;
+  /** True if zeros may follow even a full segment. One from before the start may be longer. */
+  #mayEndInZeros = true;
+  readonly #fillStepBytes: number;
+  readonly #largeWriteBytes: number;
+  /** The average size of the last eight or so durable writes. */
+  #writeBytes = 0;
+  /** How much of the last segment was written while that average was large. */
+  #largeBytes = 0;
+  /** The volume was nearly full during this segment, so the next one must have its room ahead. */
+  #isShortOfRoom = false;
   /** A start needs no entry up to this index. */
   #releasedIndex = 0;
   #waiting: Append[] = [];
@@ -233,11 +248,13 @@ export class Wal {
     this.#marksSyncs = this.#isSyncing && state.isFilled;
     this.#encoder = state.encoder;
     this.#segmentBytes = segmentBytesOf(options);
+    this.#filledBytes = this.#segmentBytes;
+    this.#largeWriteBytes = options.largeWriteBytes ?? limits.walLargeWriteBytes;
     this.#segmentsKept = options.segmentsKept ?? limits.walSegmentsKeptDefault;
     this.#clock = options.clock ?? systemClock;
     this.#metrics = options.metrics;
-    const step = options.fillStepBytes ?? limits.walFillStepBytes;
-    this.#pipeline = new SegmentPipeline(disk, dir, this.#segmentBytes, step);
+    this.#fillStepBytes = options.fillStepBytes ?? limits.walFillStepBytes;
+    this.#pipeline = new SegmentPipeline(disk, dir, this.#segmentBytes, this.#fillStepBytes);
   }
 
   /**
@@ -283,6 +300,7 @@ export class Wal {
 
   /** Makes room on a full volume: removes the segments that only `segmentsKept` has kept. */
   releaseUnneeded(): Promise<void> {
+    this.#isShortOfRoom = true;
     return this.#queueRelease(this.#releasedIndex, 1);
   }
 
@@ -336,12 +354,39 @@ export class Wal {
         await this.#write(batch);
         for (const append of batch) append.resolve();
         if (this.#offset >= this.#segmentBytes) await this.#cut();
-        else this.#pipeline.prepare(this.#nextSeq(), this.#offset);
+        else this.#pipeline.prepare(this.#nextSeq(), this.#dueZeroBytes);
       } catch (error) {
         this.#fail(error, batch);
       }
     }
     this.#flushing = undefined;
+  }
+
+  /**
+   * Zeros spare each sync the file system's journal, but the disk then writes every byte twice.
+   * That pays only for small writes.
+   */
+  get #hasSmallWrites(): boolean {
+    return this.#writeBytes < this.#largeWriteBytes;
+  }
+
+  /** The next segment is filled while small writes fill this one from a quarter to three quarters. */
+  get #dueZeroBytes(): number {
+    const smallBytes = this.#offset - (this.#isShortOfRoom ? 0 : this.#largeBytes);
+    return Math.ceil(2 * (smallBytes - this.#segmentBytes / 4));
+  }
+
+  /**
+   * Comes before a write that makes the file grow up to `end`. Small writes get a step of zeros for
+   * those that follow. Such a file never gets the size of a filled one, because a start
+   * must know that its last write may have failed on new blocks (tail.ts).
+   */
+  async #extend(file: DiskFile, end: number): Promise<void> {
+    let to = this.#hasSmallWrites ? end + this.#fillStepBytes : end;
+    if (to === this.#segmentBytes) to += LENGTH_FIELD_BYTES;
+    await fillWithZeros(file, end, to);
+    this.#filledBytes = to;
+    this.#mayEndInZeros ||= to > end;
   }
 
   /** Writes a batch, durably if any of its appends asks for that. */
@@ -379,19 +424,27 @@ export class Wal {
   async #writeEncoded(file: DiskFile, mustSync: boolean): Promise<void> {
     const bytes = this.#encoder.bytes();
     if (bytes.length === 0) return;
+    const end = this.#offset + bytes.length;
+    if (this.#filledBytes < end && end <= this.#segmentBytes) await this.#extend(file, end);
     const started = this.#clock.monotonicMs();
+    const unsyncedBytes = end - this.#syncedOffset;
+    if (mustSync) this.#disk.share?.logWriteBegan();
     // A durable write does not sync earlier writes. If there are any, sync the whole file, or a
     // power loss could leave a hole where the log would end.
     const inOneTrip = mustSync && this.#isSynced();
     if (inOneTrip) await file.writeDurably(bytes, this.#offset);
     else await file.write(bytes, this.#offset);
-    this.#offset += bytes.length;
+    this.#offset = end;
+    if (!this.#hasSmallWrites) this.#largeBytes += bytes.length;
     if (inOneTrip) this.#syncedOffset = this.#offset;
     const seconds = (this.#clock.monotonicMs() - started) / 1000;
     this.#metrics?.onWrite(bytes.length, seconds);
     if (inOneTrip) this.#metrics?.onFsync(seconds);
     this.#encoder.clear();
-    if (mustSync && !inOneTrip) await this.#sync(file);
+    if (!mustSync) return;
+    if (!inOneTrip) await this.#sync(file);
+    this.#writeBytes += (unsyncedBytes - this.#writeBytes) / 8;
+    this.#disk.share?.logWriteEnded(unsyncedBytes, this.#clock.monotonicMs() - started);
   }
 
   #isSynced(): boolean {
@@ -413,11 +466,14 @@ export class Wal {
    */
   async #cut(): Promise<void> {
     const old = this.#tail;
-    if (this.#isTailFound) await old.truncate(this.#offset);
-    if (this.#isTailFound || !this.#isSynced()) await this.#sync(old);
-    this.#isTailFound = false;
+    if (this.#mayEndInZeros) await old.truncate(this.#offset);
+    if (this.#mayEndInZeros || !this.#isSynced()) await this.#sync(old);
+    this.#mayEndInZeros = false;
     const segment = segmentOf(this.#nextSeq(), this.#lastIndex + 1);
-    const { file, path } = await this.#pipeline.take(segment.seq);
+    const { file, path, filledBytes } = await this.#pipeline.take(segment.seq, this.#dueZeroBytes);
+    this.#filledBytes = filledBytes;
+    this.#largeBytes = 0;
+    this.#isShortOfRoom = false;
     this.#marksSyncs = this.#isSyncing;
     if (this.#marksSyncs) this.#encoder.markSynced(0, 0);
     this.#encoder.crcRecord();
@@ -487,7 +543,7 @@ async function createFolder(
   await disk.makeDir(temporary);
   const file = await disk.open(`${temporary}/${segment.name}`, 'create');
   try {
-    await fillWithZeros(file, 0, segmentBytesOf(options), limits.walFillStepBytes);
+    await fillWithZeros(file, 0, segmentBytesOf(options));
     await file.writeDurably(header, 0);
     await disk.syncDir(temporary);
     await disk.rename(temporary, dir);

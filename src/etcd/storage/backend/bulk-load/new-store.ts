@@ -43,7 +43,7 @@ export class NewStore {
     this.#disk = disk;
     this.#dir = dir;
     this.#file = file;
-    this.#writes = new SyncBehind(file);
+    this.#writes = new SyncBehind(file, disk.share);
     this.#meta = newestMeta(head);
     this.#head = head.subarray(0, (this.#meta.lastPage + 1) * pageBytes);
     this.#pages = new NewPages(this.#meta.lastPage + 1, this.#meta.transaction);

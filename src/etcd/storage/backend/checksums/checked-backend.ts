@@ -11,6 +11,7 @@ import {
   type PinnedRead,
   type RangeToLoad,
   type ReadTxn,
+  type Urgency,
   type WriteTxn,
 } from '../backend.ts';
 import type { FileBackend, WalkOptions } from '../replaceable-backend.ts';
@@ -111,13 +112,17 @@ class CheckedBackend implements Store {
     return this.#below.awaitsCheckpoint;
   }
 
+  get isPacing(): boolean | undefined {
+    return this.#below.isPacing;
+  }
+
   load = (bucket: Bucket, keys: readonly Uint8Array[]) => this.#below.load(bucket, keys);
   loadRange = (bucket: Bucket, range: RangeToLoad): Promise<LoadedRange> =>
     this.#below.loadRange(bucket, range);
   indexPlaces = () => this.#below.indexPlaces();
   room = () => this.#below.room();
   drain = (only?: 'history') => this.#below.drain(only);
-  checkpoint = () => this.#below.checkpoint();
+  checkpoint = (urgency?: Urgency) => this.#below.checkpoint(urgency);
   sizeBytes = () => this.#below.sizeBytes();
   sizeInUseBytes = () => this.#below.sizeInUseBytes();
   growthSinceCheckpointBytes = () => this.#below.growthSinceCheckpointBytes();

@@ -1,6 +1,6 @@
 /** lmdb's list of free pages, when it is long and scattered. A fault here can end the process. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { type TestContext, test } from 'node:test';
 import { rounds } from '../../../../../test/support/rounds.ts';
@@ -14,8 +14,10 @@ import { nodeDisk } from '../../file-system/node-disk.ts';
 import type { PinnedRead } from '../backend.ts';
 import { WriteBehindBackend } from '../write-behind/write-behind.ts';
 import { decodeCheckpoint } from './checkpoint-file.ts';
+import { pagesWrittenBetween } from './free-list.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
-import { checkpointName } from './prepare-file.ts';
+import { newestMeta } from './lmdb-page.ts';
+import { checkpointName, dataName, pageBytes } from './prepare-file.ts';
 
 /** Two of these values fill a page. */
 const [keys, valueBytes] = [8_000, 1_500];
@@ -163,3 +165,32 @@ test('the pages of a pin stay out of a sorted list until it is closed', async (t
 
 const seed = testSeed();
 test(`every page stays either used or free (seed ${seed})`, (t) => churn(t, seed, rounds(40)));
+
+test('the free list tells which pages the commits after a checkpoint have written', async (t) => {
+  const dir = folder(t);
+  const random = seededRandom(1);
+  const backend = await openAt(dir);
+  const fd = openSync(`${dir}/${dataName}`, 'r');
+  put(backend, keys, (at) => at, valueBytes);
+  for (const count of [1_500, 1_500, 20, 200, 20]) {
+    await backend.checkpoint();
+    const before = readFileSync(`${dir}/${dataName}`);
+    for (let commit = 0; commit < 3; commit += 1)
+      put(backend, count, () => random.below(keys), valueBytes);
+    const after = readFileSync(`${dir}/${dataName}`);
+    const isTold = pagesWrittenBetween(fd, newestMeta(before), newestMeta(after));
+    const pageOf = (file: Buffer, at: number) =>
+      file.subarray(at * pageBytes, (at + 1) * pageBytes);
+    const pages = [...isTold.keys()].slice(2);
+    const written = pages.filter((at) => !pageOf(before, at).equals(pageOf(after, at)));
+    assert.deepEqual(
+      written.filter((at) => isTold[at] === 0),
+      [],
+    );
+    // Each page that is told in vain wastes a turn on a slow disk.
+    const toldCount = pages.filter((at) => isTold[at] === 1).length;
+    assert.ok(toldCount <= 1.2 * written.length, `${toldCount} told, ${written.length} written`);
+  }
+  closeSync(fd);
+  await backend.close();
+});

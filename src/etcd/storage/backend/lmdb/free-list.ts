@@ -162,6 +162,26 @@ export function freePagesOf(fd: number, meta: Meta): Uint8Array {
   return pagesIn(readFreeList(fd, meta).records, meta.lastPage);
 }
 
+/**
+ * One byte for each page of the commit `to`: 1 if a transaction after `from` may have written it.
+ * Those are the pages that have left the free list, and the file's new end. A reader must have held
+ * `from` or an older commit all the time, so that no page was freed and used again.
+ */
+export function pagesWrittenBetween(fd: number, from: Meta, to: Meta): Uint8Array {
+  const isWritten = new Uint8Array(to.lastPage + 1).fill(1, from.lastPage + 1);
+  try {
+    const wasFree = freePagesOf(fd, from);
+    const older = readFreeList(fd, to).records.filter((it) => it.transaction <= from.transaction);
+    const isStillFree = pagesIn(older, to.lastPage);
+    for (let page = wasFree.indexOf(1); page >= 0; page = wasFree.indexOf(1, page + 1)) {
+      if (isStillFree[page] === 0) isWritten[page] = 1;
+    }
+  } catch {
+    // The answer is only a hint. The walk of the store reports a damaged free list.
+  }
+  return isWritten;
+}
+
 /** The records, oldest first, and the pages that the tree itself takes. */
 function readFreeList(fd: number, meta: Meta): { records: FreeRecord[]; ownSlots: number[] } {
   const file = new FileTables(meta, (...where) => readSync(fd, ...where));

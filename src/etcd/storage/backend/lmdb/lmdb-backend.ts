@@ -1,13 +1,10 @@
-import fs, { closeSync, fstatSync, openSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { promisify } from 'node:util';
-import type { open, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
+import { closeSync, fstatSync, openSync } from 'node:fs';
+import type { RootDatabase } from 'lmdb';
 import { assert } from '../../../../base/assert.ts';
 import { utf8Bytes, utf8Text } from '../../../../base/bytes.ts';
 import type { Clock } from '../../../../base/clock.ts';
 import type { Log } from '../../../../base/log.ts';
 import { exitError } from '../../../../base/reports/exit-reason.ts';
-import { limits } from '../../../config/limits.ts';
 import { leadsTo, movedError } from '../../file-system/anchored-disk.ts';
 import { type Disk, type FileIdentity, withPath } from '../../file-system/disk.ts';
 import { unsyncedDisk } from '../../file-system/unsynced-disk.ts';
@@ -23,6 +20,7 @@ import {
   type PinnedRead,
   type RangeToLoad,
   type ReadTxn,
+  type Urgency,
   type WriteTxn,
 } from '../backend.ts';
 import { NewStore } from '../bulk-load/new-store.ts';
@@ -32,57 +30,51 @@ import type { PageRun } from '../prefetch/page-loader.ts';
 import { ScanAhead, scanStepBytes } from '../prefetch/scan-ahead.ts';
 import { StorePrefetch } from '../prefetch/store-prefetch.ts';
 import type { FileBackend, WalkOptions } from '../replaceable-backend.ts';
-import { bucketNumber } from '../write-behind/pending-writes.ts';
 import { type Checkpoint, pageCountOf, writeCheckpoint } from './checkpoint-file.ts';
 import { fileCursors, fileTables } from './file-cursor.ts';
 import { FileGaps } from './file-gaps.ts';
 import { type Mapping, mappingOf } from './file-mapping.ts';
-import { FreeListSorter, loadedSlotsMax } from './free-list.ts';
+import { FreeListSorter } from './free-list.ts';
 import { IndexLeaves } from './index-leaves.ts';
-import { CommitInstructions, type WriterThread } from './lmdb-commit.ts';
+import {
+  ABORT,
+  bindingEntry,
+  type Internals,
+  nativeAddon,
+  oldestReader,
+  openBuckets,
+  openRoot,
+  writingThread,
+} from './lmdb-binding.ts';
+import { CommitInstructions } from './lmdb-commit.ts';
 import { maybeWriteFailure } from './lmdb-errors.ts';
 import {
   checkAddressSpace,
   checkBindingVersion,
   keepLocksInMemory,
   mapMarginBytes,
-  type OpenNeeds,
-  prepareOpen,
 } from './lmdb-open.ts';
 import { type Meta, newestMeta } from './lmdb-page.ts';
-import { type Db, type Dbs, LmdbTxn, type Pin, pooledCopy } from './lmdb-txn.ts';
+import { type Dbs, LmdbTxn, type Pin } from './lmdb-txn.ts';
 import { type PageWrite, writePages, writePagesSync } from './page-writes.ts';
 import {
   checkpointName,
   dataName,
-  fileMode,
   metaBytes,
   pageBytes,
   prepareFile,
   readMetaPages,
   restrictToOwner,
 } from './prepare-file.ts';
-import { renewReader, replaceReader, type SharedReader } from './shared-reader.ts';
+import { renewReader, replaceReader } from './shared-reader.ts';
 import { ensureStoreId } from './store-id.ts';
+import { StoreSync } from './store-sync.ts';
 import { verifyCheckpoint } from './verify-checkpoint.ts';
 import { checkBeforeOpen, walkCommit } from './walk-commit.ts';
 
 const formatVersion = '1';
 const formatKey = Buffer.from('format');
 const metaPageCount = metaBytes / pageBytes;
-
-const requireHere = createRequire(import.meta.url);
-/** The package's CommonJS build is one file, and loads in half the time of its modules. */
-const {
-  open: openLmdb,
-  ABORT,
-  nativeAddon,
-} = requireHere('lmdb') as {
-  open: typeof open;
-  ABORT: object;
-  nativeAddon: { getAddress(memory: ArrayBufferLike): number; lmdbError(status: number): void };
-};
-const syncFile = (fd: number): Promise<void> => promisify(fs.fdatasync)(fd);
 
 export type LmdbOptions = {
   /** A dedicated folder, created if missing. The caller holds the lock against other processes. */
@@ -109,20 +101,8 @@ export type CommitMeter = {
   readonly committed: (seconds: number) => void;
 };
 
-type LmdbOpenOptions = RootDatabaseOptionsWithPath;
 /** The state that a checkpoint captures. */
 type Moment = { readonly pin: Pin; readonly metaPages: Uint8Array; readonly sizeBytes: number };
-/** Parts of the binding that its type declarations leave out. */
-type Internals = SharedReader & {
-  env: {
-    info(): { lastPageNumber: number; mapSize: number };
-    startWriting(address: number, ended: (status: number) => void): void;
-  };
-  db: {
-    dbi: number;
-    stat(): { treeBranchPageCount: number; treeLeafPageCount: number; overflowPages: number };
-  };
-};
 
 /**
  * The store on disk. Commits are not synced; `checkpoint` syncs and records how to roll back to
@@ -141,6 +121,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   readonly #commits: CommitInstructions;
   readonly #gaps: FileGaps;
   readonly #freeList: FreeListSorter;
+  /** Undefined if nothing is synced. */
+  readonly #sync: StoreSync | undefined;
   /** The number of synchronous transactions so far. */
   #writeCount = 0;
   #commitCount = 0;
@@ -158,10 +140,9 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #isWhole = true;
   #isBeforeMoment = false;
   #running: Promise<void> | undefined;
+  /** Whether somebody waits for the running checkpoint. */
+  #isAwaited = false;
   #next: Promise<void> | undefined;
-  /** The running sync of `#flushEarly`. One that failed stays here for good. */
-  #flushing: Promise<void> | undefined;
-  #unflushedChanges = 0;
   #failure: Error | undefined;
   #prefetch: StorePrefetch | undefined;
   #isClosing = false;
@@ -170,7 +151,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #mapBytes = 0;
 
   static async open(options: LmdbOptions): Promise<LmdbBackend> {
-    checkBindingVersion(requireHere.resolve('lmdb'));
+    checkBindingVersion(bindingEntry);
     await verifyCheckpoint(options);
     const checkpoint = await prepareFile(options);
     if (checkpoint?.hasChecksums === true) {
@@ -205,6 +186,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     ensureStoreId(this.#fd, this.#identity);
     this.#gaps = new FileGaps(this.#fd, wholePages);
     this.#freeList = new FreeListSorter(this.#fd, () => oldestReader(this.#root));
+    this.#sync = options.isSynced === false ? undefined : this.#openSync(path);
     restrictToOwner(this.#fd, `${options.dir}/${dataName}`, options.log);
     // Pin before the first write transaction, while the state matches the checkpoint on disk.
     this.#checkpointPin = this.#pinLatest();
@@ -214,6 +196,17 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     this.#latest = new LmdbTxn(this.#dbs, undefined, true);
     this.#commits = new CommitInstructions(writingThread(this.#root, this.#dbs));
     this.#sizeAtCheckpoint = this.sizeBytes();
+  }
+
+  #openSync(path: string): StoreSync {
+    return new StoreSync({
+      fd: this.#fd,
+      path,
+      share: this.#options.disk.share,
+      committing: () => this.#committing,
+      sizeBytes: () => this.sizeBytes(),
+      isAwaited: () => this.#isAwaited || this.#next !== undefined || this.#isClosing,
+    });
   }
 
   read<T>(fn: (txn: ReadTxn) => T): T {
@@ -368,6 +361,10 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return this.#isBeforeMoment || this.#next !== undefined;
   }
 
+  get isPacing(): boolean {
+    return this.#sync?.isPacing === true;
+  }
+
   async commit(parts: Iterable<Changes>, isWhole = true): Promise<void> {
     assert(isWhole || !this.awaitsCheckpoint, 'a checkpoint finds the store whole');
     while (this.#pinning !== undefined) await this.#pinning;
@@ -403,33 +400,17 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       meter?.committed((meter.clock.monotonicMs() - startMs) / 1_000);
       // The new pages are still in the processor's cache, and the next checkpoint need not wait.
       if (fillsGaps) await this.#gaps.fillAfterCommit(this.#pageCount());
-      this.#unflushedChanges += part.count;
-      if (this.#unflushedChanges >= limits.flushedChangesMin) this.#flushEarly();
+      if (this.#running === undefined) this.#sync?.committed(part.count);
     }
     this.#isWhole = isWhole;
   }
 
-  /**
-   * Sends committed pages to the disk ahead of the checkpoint, in portions: the log's writes queue
-   * behind each sync. It promises nothing, but the kernel reports a failure only once, so the next
-   * checkpoint must inherit it.
-   */
-  #flushEarly(): void {
-    const isBusy = this.#flushing !== undefined || this.#running !== undefined;
-    if (isBusy || this.#options.isSynced === false) return;
-    this.#unflushedChanges = 0;
-    this.#flushing = syncFile(this.#fd).then(() => {
-      this.#flushing = undefined;
-    });
-    this.#flushing.catch(() => {});
-  }
-
   /** Calls during a running checkpoint share the next one, which covers all their commits. */
-  checkpoint(): Promise<void> {
-    if (this.#running === undefined) return this.#startCheckpoint();
+  checkpoint(urgency: Urgency = 'awaited'): Promise<void> {
+    if (this.#running === undefined) return this.#startCheckpoint(urgency);
     this.#next ??= this.#running.then(() => {
       this.#next = undefined;
-      return this.#startCheckpoint();
+      return this.#startCheckpoint('awaited');
     });
     return this.#next;
   }
@@ -508,7 +489,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   async #release(): Promise<void> {
     if (this.#isClosing) return;
     this.#isClosing = true;
-    await Promise.allSettled([this.#prefetch?.close(), this.#flushing]);
+    await Promise.allSettled([this.#prefetch?.close(), this.#running]);
+    await this.#sync?.close();
     this.#checkpointPin.done();
     await this.#root.close();
     closeSync(this.#fd);
@@ -542,8 +524,10 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return this.#root.useReadTransaction();
   }
 
-  #startCheckpoint(): Promise<void> {
+  #startCheckpoint(urgency: Urgency): Promise<void> {
+    this.#isAwaited = urgency === 'awaited';
     this.#running = this.#runCheckpoint().finally(() => {
+      this.#isAwaited = false;
       this.#running = undefined;
     });
     return this.#running;
@@ -594,9 +578,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     this.#isBeforeMoment = false;
     try {
       const { disk, dir, isSynced = true } = this.#options;
-      if (this.#flushing !== undefined) await this.#flushing;
-      this.#unflushedChanges = 0;
-      if (isSynced) await syncFile(this.#fd);
+      await this.#sync?.sync(newestMeta(Buffer.from(metaPages)));
       // A tool like rsync replaces the files, and leaves the folders in place.
       const path = `${dir}/${dataName}`;
       if (!(await withPath(disk, path, (route) => leadsTo(route, this.#fd))))
@@ -646,53 +628,4 @@ function closing(pinned: LmdbTxn, then: () => void): PinnedRead {
       then();
     },
   });
-}
-
-function openRoot(path: string, needs: OpenNeeds): RootDatabase<Uint8Array, Uint8Array> {
-  return openLmdb<Uint8Array, Uint8Array>({
-    readOnly: needs.readOnly === true,
-    path,
-    noSubdir: true,
-    noSync: true,
-    overlappingSync: false,
-    // Unused parts of pages would otherwise carry freed memory, such as passwords, into the file.
-    noMemInit: false,
-    maxFreeSpaceToLoad: loadedSlotsMax,
-    eventTurnBatching: false,
-    maxDbs: buckets.length + 2,
-    maxReaders: limits.storeReadersMax,
-    pageSize: pageBytes,
-    mapSize: prepareOpen(path, needs),
-    permissionsMode: fileMode,
-    keyEncoding: 'binary',
-    encoding: 'binary',
-  } as LmdbOpenOptions);
-}
-
-/** The transaction of the oldest pin or cursor, from lmdb's table: `process thread transaction`. */
-function oldestReader(root: RootDatabase<Uint8Array, Uint8Array>): number {
-  const rows = [...root.readerList().matchAll(/^ *\d+ [0-9a-f]+ (\d+)$/gm)];
-  assert(rows.length > 0, "lmdb lists the checkpoint's reader");
-  return Math.min(...rows.map(([, transaction]) => Number(transaction)));
-}
-
-function openBuckets(root: RootDatabase<Uint8Array, Uint8Array>): Dbs {
-  const opened: Partial<Record<Bucket, Db>> = {};
-  for (const name of buckets) {
-    opened[name] = root.openDB(name, {
-      keyEncoding: 'binary',
-      encoding: 'binary',
-    }) as unknown as Db;
-  }
-  Object.assign(opened.history as Db, { decoderCopies: true, decoder: { decode: pooledCopy } });
-  return opened as Dbs;
-}
-
-function writingThread(root: RootDatabase<Uint8Array, Uint8Array>, dbs: Dbs): WriterThread {
-  const numbers = buckets.map((name) => (dbs[name] as unknown as Internals).db.dbi);
-  return {
-    addressOf: (memory) => nativeAddon.getAddress(memory),
-    start: (address, ended) => (root as unknown as Internals).env.startWriting(address, ended),
-    databaseOf: (bucket) => numbers[bucketNumber(bucket)] as number,
-  };
 }

@@ -11,6 +11,7 @@ import type {
   PinnedRead,
   RangeToLoad,
   ReadTxn,
+  Urgency,
   WriteTxn,
 } from '../backend.ts';
 import { CountedPin } from '../counted-pin.ts';
@@ -239,9 +240,9 @@ export class WriteBehindBackend implements FileBackend {
     await this.#below.copyTo(dir, afterStep);
   }
 
-  async checkpoint(): Promise<void> {
+  async checkpoint(urgency?: Urgency): Promise<void> {
     while (this.#longWrite !== undefined) await this.#longWrite;
-    this.#lastCheckpoint = this.#whenWhole(() => this.#below.checkpoint());
+    this.#lastCheckpoint = this.#whenWhole(() => this.#below.checkpoint(urgency));
     try {
       await this.#lastCheckpoint;
     } catch (error) {
@@ -301,7 +302,8 @@ export class WriteBehindBackend implements FileBackend {
     // Only `room` commits part of a long write: its last write must go into a whole commit.
     if (this.#before !== undefined) return;
     if (this.#committing !== undefined || (this.#history.isEmpty && this.#keys.isEmpty)) return;
-    if (this.#keys.isDue || (this.#history.isDue && !this.#mustStayWhole)) {
+    const mayCommitHistory = !this.#mustStayWhole && this.#below.isPacing !== true;
+    if (this.#keys.isDue || (this.#history.isDue && mayCommitHistory)) {
       // A failure is stored and reported to the next caller.
       this.#commit(this.#keys.isDue ? 'all' : 'history').catch(() => undefined);
       return;
@@ -315,7 +317,7 @@ export class WriteBehindBackend implements FileBackend {
     try {
       const wholeCommits = this.#wholeCommits;
       await this.#clock.after(usualLimits.pendingWriteMs, this.#closing.signal);
-      if (wholeCommits === this.#wholeCommits) await this.drain();
+      if (wholeCommits === this.#wholeCommits && this.#below.isPacing !== true) await this.drain();
       this.#isTimed = false;
       if (this.#history.isEmpty && this.#keys.isEmpty) this.#pool.clear();
       else this.#pool.trim();

@@ -1,0 +1,135 @@
+import fs, { closeSync, openSync } from 'node:fs';
+import { promisify } from 'node:util';
+import { limits } from '../../../config/limits.ts';
+import type { DiskShare } from '../../file-system/disk-share.ts';
+import { canWriteBack, writeBack } from '../../file-system/range-writeback.ts';
+import { pagesWrittenBetween } from './free-list.ts';
+import { type Meta, newestMeta } from './lmdb-page.ts';
+import { pacePages } from './paced-pages.ts';
+import { readMetaPages } from './prepare-file.ts';
+
+/**
+ * The time over which each round of a checkpoint spreads its pages. Readers can force commits during
+ * a round, and the next round then takes their pages. The sync writes what the last one leaves.
+ */
+const roundsMs = [8_000, 4_000, 2_000, 1_000];
+/** On a slow disk, a round does not wait for the checkpoint once the log has written this much. */
+const earlyRoundBytes = 2 * 1024 * 1024;
+/** The writes of the log that go alone before and after a sync, unless they are this large. */
+const rest = { turns: 4, bytesMax: 256 * 1024 };
+
+const syncFile = (fd: number): Promise<void> => promisify(fs.fdatasync)(fd);
+
+export type SyncedStore = {
+  /** The file at `path`, opened before the first write. */
+  readonly fd: number;
+  readonly path: string;
+  readonly share: DiskShare | undefined;
+  /** The commit that is running. The meta pages cannot be read meanwhile. */
+  readonly committing: () => Promise<void> | undefined;
+  readonly sizeBytes: () => number;
+  /** True while somebody waits for a checkpoint. */
+  readonly isAwaited: () => boolean;
+};
+
+/**
+ * Brings the committed pages of lmdb's file to the disk, so that the log's writes never queue behind
+ * many of them. Only the `fdatasync` in `sync` promises anything. The other steps decide when the
+ * disk does the work, and a crash in them leaves what it would leave without them.
+ */
+export class StoreSync {
+  readonly #store: SyncedStore;
+  /** Another open of the file, so that a failed write is still reported to the store's own. */
+  readonly #writebackFd: number;
+  /** The last commit whose pages were sent. The checkpoint's reader keeps its pages intact. */
+  #sent: Meta;
+  #sentAtLogBytes = 0;
+  /** The work that `committed` has started. A sync that failed stays here for good. */
+  #early: Promise<void> | undefined;
+  #unsyncedChanges = 0;
+  #isPacing = false;
+
+  constructor(store: SyncedStore) {
+    this.#store = store;
+    this.#sent = newestMeta(readMetaPages(store.fd));
+    this.#writebackFd = openSync(store.path, 'r');
+  }
+
+  /** True while pages go to a slow disk in portions. Commits that can wait should wait. */
+  get isPacing(): boolean {
+    return this.#isPacing;
+  }
+
+  /**
+   * Call it after each commit between checkpoints, to keep the next checkpoint short. A fast disk
+   * gets whole syncs. The kernel reports a failure only once, so that checkpoint must inherit it.
+   */
+  committed(changes: number): void {
+    this.#unsyncedChanges += changes;
+    if (this.#early !== undefined) return;
+    const share = this.#slowShare();
+    const isDue = share
+      ? share.loggedBytes - this.#sentAtLogBytes >= earlyRoundBytes
+      : this.#unsyncedChanges >= limits.flushedChangesMin;
+    if (!isDue) return;
+    this.#unsyncedChanges = 0;
+    this.#early = (share ? this.#pace(roundsMs.slice(0, 1)) : syncFile(this.#store.fd)).then(() => {
+      this.#early = undefined;
+    });
+    this.#early.catch(() => {});
+  }
+
+  /** Makes the commit `kept` durable. Rejects if any write to the file has failed. */
+  async sync(kept: Meta): Promise<void> {
+    if (this.#early !== undefined) await this.#early;
+    const isSlow = this.#slowShare() !== undefined;
+    if (isSlow) await this.#pace(roundsMs, () => this.#rest());
+    this.#unsyncedChanges = 0;
+    await syncFile(this.#store.fd);
+    if (this.#sent.transaction < kept.transaction) this.#sent = kept;
+    if (isSlow) await this.#rest();
+  }
+
+  /** No `sync` may be running. */
+  async close(): Promise<void> {
+    await this.#early?.catch(() => {});
+    closeSync(this.#writebackFd);
+  }
+
+  #slowShare(): DiskShare | undefined {
+    const { share } = this.#store;
+    return share?.isContended === true && canWriteBack() ? share : undefined;
+  }
+
+  /** A sync takes several requests for the file system's journal, and the checkpoint's file more. */
+  async #rest(): Promise<void> {
+    const share = this.#slowShare();
+    const untilBytes = (share?.loggedBytes ?? 0) + rest.bytesMax;
+    for (let turn = 0; turn < rest.turns && !this.#store.isAwaited(); turn += 1) {
+      if (share?.isContended === true && share.loggedBytes < untilBytes) await share.nextTurn();
+    }
+  }
+
+  async #pace(rounds: readonly number[], afterwards?: () => Promise<void>): Promise<void> {
+    const { fd, committing, sizeBytes, isAwaited } = this.#store;
+    this.#isPacing = true;
+    try {
+      for (const roundMs of rounds) {
+        // The commit's own caller gets its failure.
+        while (committing() !== undefined) await committing()?.catch(() => {});
+        const [share, from, to] = [this.#slowShare(), this.#sent, newestMeta(readMetaPages(fd))];
+        if (share === undefined || to.transaction === from.transaction) break;
+        [this.#sent, this.#sentAtLogBytes] = [to, share.loggedBytes];
+        await pacePages(pagesWrittenBetween(fd, from, to), {
+          share,
+          spreadMs: () => (isAwaited() ? 0 : roundMs),
+          fileBytes: sizeBytes,
+          write: (ranges) => writeBack(this.#writebackFd, ranges),
+        });
+      }
+      await afterwards?.();
+    } finally {
+      this.#isPacing = false;
+    }
+  }
+}
