@@ -22,6 +22,7 @@ import { type Origin, openOrigin } from '../storage/data-dir/origin.ts';
 import type { Disk, DiskLock } from '../storage/file-system/disk.ts';
 import { unsyncedDisk } from '../storage/file-system/unsynced-disk.ts';
 import { StorageMonitor } from '../storage/volume/storage-monitor.ts';
+import type { WalOptions } from '../storage/wal/wal.ts';
 import { Endings } from '../telemetry/calls/endings.ts';
 import { EtcdMetrics } from '../telemetry/metrics/etcd-metrics.ts';
 import { type MemberAuth, openAuth } from './auth.ts';
@@ -84,18 +85,7 @@ export async function openMember(
     log: log.child('boot'),
     logIdentity: state.current.backend.read(readLogIdentity),
     isRemoved: (id: bigint) => state.current.membership.isRemoved(id),
-    walOptions: {
-      clock,
-      segmentBytes: environment.limits.walSegmentBytes,
-      fillStepBytes: environment.limits.walFillStepBytes,
-      // With that fault of ext4, a sync of a growing file may lose the file's new size.
-      largeWriteBytes: storage.warnings.some(({ name }) => name === 'ext4-fast-commit')
-        ? Number.POSITIVE_INFINITY
-        : environment.limits.walLargeWriteBytes,
-      segmentsKept: config.walFilesMax,
-      isSynced: config.isSynced,
-      metrics: walMetrics(metrics, storage),
-    },
+    walOptions: walOptionsOf({ config, environment, metrics, storage }),
   };
   if (isForced) {
     await recoverQuorum(state, bootOptions);
@@ -124,6 +114,25 @@ export async function openMember(
   const copied = await CopiedStore.open(dir, disk, () => state.current.backend.dir);
   const opened = { dir, lock, security, state, auth, origin, metrics, storage, contention, copied };
   return { config, log, environment, boot: { ...booted, firstRevision }, ...opened };
+}
+
+function walOptionsOf({
+  config,
+  environment: { clock, limits },
+  metrics,
+  storage,
+}: Pick<OpenedMember, 'config' | 'environment' | 'metrics' | 'storage'>): WalOptions {
+  // With that fault of ext4, a sync of a growing file may lose the file's new size.
+  const mayGrow = !storage.warnings.some(({ name }) => name === 'ext4-fast-commit');
+  return {
+    clock,
+    segmentBytes: limits.walSegmentBytes,
+    fillStepBytes: limits.walFillStepBytes,
+    largeWriteBytes: mayGrow ? limits.walLargeWriteBytes : Number.POSITIVE_INFINITY,
+    segmentsKept: config.walFilesMax,
+    isSynced: config.isSynced,
+    metrics: walMetrics(metrics, storage),
+  };
 }
 
 function openSharing(
