@@ -92,10 +92,10 @@ function namesHttps(input: StepInput, next: TlsStage): boolean {
   const { client } = spec.tls ?? {};
   const isWanted = client !== undefined && !client.keepsHttpAddresses;
   const wantsTls = next === 'both' ? isWanted : next === 'tls';
-  // A restore learns the scheme from its backup. No client has been given the other one yet.
-  if (client?.isDefault && !status?.clusterID) return wantsTls;
   const [goal, other] = wantsTls ? (['tls', 'plain'] as const) : (['plain', 'tls'] as const);
   const stages = stagesOf(input, 'client');
+  // A restore learns the scheme from its backup. No client has been given the other one yet.
+  if (client?.isDefault && !status?.clusterID && !stages.has(other)) return wantsTls;
   const namesOther = status?.endpoints.client.startsWith(wantsTls ? 'http:' : 'https:') === true;
   // A pod outlives its workload for a moment, as when the cluster hibernates.
   const { pods, workloads } = input.observed;

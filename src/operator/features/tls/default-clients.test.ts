@@ -168,3 +168,17 @@ test('a login over plaintext is named but not cut off, unless it comes from the 
   const named = [{ reason: 'PlaintextLogin', user: 'old', address: '10.0.0.1' }];
   assert.deepEqual([clientsAtRisk(input), cutOffBy(input, true)], [named, []]);
 });
+
+test('clients get no http address while an adopted member still serves only TLS', async () => {
+  const { world, operator, rest } = await started({ ...auth, tls: { client: {} } });
+  await rest();
+  world.makeAgain();
+  world.cluster = { ...world.cluster, status: undefined };
+  for (let pass = 0; pass < 20 && !world.workloads.has('main-0'); pass += 1) {
+    world.tick();
+    await operator.pass();
+  }
+  world.change({ tls: null });
+  // The judges compare each status with what the members serve.
+  assert.equal(await rest(), 'both http');
+});
