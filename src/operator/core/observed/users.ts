@@ -15,6 +15,8 @@ export type ObservedAccess = {
   readonly isLoginRefused?: boolean;
   /** Whether the operator knows a password that etcd has not refused. */
   readonly hasLoginLeft?: boolean;
+  /** Whether the operator has logged in with a password, because its certificate is not enough. */
+  readonly hasToken?: boolean;
   /** etcd's messages for recently refused changes, by `changeId`. */
   readonly refused: ReadonlyMap<string, string>;
 };

@@ -166,3 +166,13 @@ test('a password is drift if it changed in etcd, and not if its Secret changed',
   await runPasses();
   assert.match(drift() ?? '', /password/);
 });
+
+test('without spec.auth and without a record, a missing Secret of root is still a warning', async () => {
+  const { world, runPasses } = await running({ enabled: true });
+  world.change({ auth: undefined });
+  const { status } = world.cluster;
+  world.cluster = { ...world.cluster, status: status && { ...status, auth: undefined } };
+  world.api.delete('Secret', 'main-root');
+  await runPasses();
+  assert.equal(told(world).at(-1), 'RootPasswordUnknown');
+});

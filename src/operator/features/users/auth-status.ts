@@ -20,7 +20,9 @@ export function authStatus(
   const { name } = rootSecret(cluster);
   const known = hasRootPassword(cluster, access) ? name : before?.rootSecret;
   // A status that was lost must not hide that root's Secret has another password than etcd.
-  const isWrong = enabled && rootPasswordState(cluster, access)?.kind === 'other';
+  // A missing Secret matters only where backups need a password, as the operator itself does.
+  const { kind } = rootPasswordState(cluster, access) ?? {};
+  const isWrong = enabled && (kind === 'other' || (kind === 'missing' && access?.hasToken));
   const secret = known ?? (auth?.enabled || isWrong ? name : undefined);
   const revokedCertificates = reportedRevocations(cluster, access?.found);
   return {

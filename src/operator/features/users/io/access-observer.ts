@@ -167,7 +167,8 @@ export class AccessObserver {
     }
     const refused = this.etcd.refused(this.#clock.monotonicMs());
     const hasLoginLeft = !this.logins.areExhausted;
-    return { ...declared, passwords, found: this.etcd.found, refused, hasLoginLeft };
+    const hasToken = this.tokens.tokenOf(this.user()) !== undefined;
+    return { ...declared, passwords, found: this.etcd.found, refused, hasLoginLeft, hasToken };
   }
 
   async #read(namespace: string, source: SecretSource): Promise<readonly [string, Reading]> {
