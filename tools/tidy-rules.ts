@@ -186,6 +186,7 @@ const server = rules('src/etcd', serverBasics, {
   'storage/wal': [fileSystem, `node:* ${crc}`],
   [backend]: [`${fileSystem} storage/wal/record-crc.ts`, `node:* ${crc}`],
   [`${backend}/lmdb/lmdb-backend.ts`]: [`${backend} ${fileSystem}`, 'node:* lmdb'],
+  [`${backend}/lmdb/lmdb-binding.ts`]: [backend, 'node:* lmdb'],
   'storage/snap': [`${fileSystem} storage/wal`, `node:* ${crc}`, backend],
   'storage/data-dir storage/volume': [
     `config ${fileSystem} storage/wal`,
@@ -305,7 +306,8 @@ export const effectRules: readonly EffectRule[] = [
   {
     name: 'sets a timer (take a Clock)',
     pattern: /(?<![.\w])(?:setTimeout|setInterval)\(/,
-    allowed: ['src/base/clock.ts', ...programs],
+    // The writeback's timer is in the program of another thread, which no Clock can reach.
+    allowed: ['src/base/clock.ts', 'src/etcd/storage/file-system/range-writeback.ts', ...programs],
   },
   {
     name: 'reads the environment (configuration comes as an argument)',

@@ -10,7 +10,7 @@
  *   AGAINST=path[,path…]    other checkouts as opponents instead of Go etcd
  *   AGAINST=none            with ONLY=bystander, no opponent
  *   PAIRS=3                 the pairs of all but the long scenarios
- *   SECONDS_EACH=2          the length of a load; `apiserver`, `steady`, `disk` and `idle` take many
+ *   SECONDS_EACH=2          the length of a load; some rows, such as `steady`, take many
  *   SEED=n                  the sizes and counts of an earlier run
  *   K8S_APISERVER=path      another kube-apiserver than the lab's, for the row `apiserver`
  *   BENCH_HUGE=1            adds the long scenarios, ten million keys and 20 GB of history

@@ -7,7 +7,7 @@ import { cFunction, signatures } from '../../../base/system/c-library.ts';
 
 export type FileRange = { readonly position: number; readonly bytes: number };
 
-/** The thread takes about 8 MB, which it gives back when it has had no work for this long. */
+/** The thread takes about 9 MB, which it gives back when it has had no work for this long. */
 const idleMsMax = 60_000;
 
 /** It starts all writes and then waits for them, so that the disk can work on them together. */

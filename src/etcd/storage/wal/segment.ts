@@ -75,8 +75,8 @@ export class SegmentPipeline {
 
   /**
    * Starts one step of zeros if the file for `seq` has fewer than `dueBytes`. The log calls this
-   * after each of its writes, so its next write waits behind one step at most. A step is larger only
-   * if the zeros are behind. A failure is reported by `take`.
+   * after each of its writes, so its next write waits behind one step at most. A step is larger
+   * only if the zeros are behind. A failure is reported by `take`.
    */
   prepare(seq: number, dueBytes: number): void {
     const filled = this.#filledBytes;

@@ -28,8 +28,8 @@ export type Pacing = {
  *
  * - By time, the pages are spread evenly. A disk that cannot keep up only makes that take longer.
  * - By bytes, all pages are written before the log and the file have grown by half their size.
- *   Scattered pages get longer, up to 12 MiB. This share is guaranteed, so a busy log cannot starve a checkpoint,
- *   and the replay after a crash stays bounded.
+ *   Scattered pages get longer, up to 12 MiB. This share is guaranteed, so a busy log cannot
+ *   starve a checkpoint, and the replay after a crash stays bounded.
  */
 export async function pacePages(isWritten: Uint8Array, pacing: Pacing): Promise<void> {
   const { share, spreadMs, fileBytes, write } = pacing;

@@ -9,8 +9,8 @@ import { pacePages } from './paced-pages.ts';
 import { readMetaPages } from './prepare-file.ts';
 
 /**
- * The time over which each round of a checkpoint spreads its pages. Readers can force commits during
- * a round, and the next round then takes their pages. The sync writes what the last one leaves.
+ * The time over which each round of a checkpoint spreads its pages. Readers can force commits
+ * during a round, and the next round then takes their pages. The sync writes what is left.
  */
 const roundsMs = [8_000, 4_000, 2_000, 1_000];
 /** On a slow disk, a round does not wait for the checkpoint once the log has written this much. */
@@ -33,9 +33,9 @@ export type SyncedStore = {
 };
 
 /**
- * Brings the committed pages of lmdb's file to the disk, so that the log's writes never queue behind
- * many of them. Only the `fdatasync` in `sync` promises anything. The other steps decide when the
- * disk does the work, and a crash in them leaves what it would leave without them.
+ * Brings the committed pages of lmdb's file to the disk, so that the log's writes do not queue
+ * behind many of them. Only the `fdatasync` in `sync` promises anything. The other steps decide
+ * when the disk does the work, and a crash in them leaves what it would leave without them.
  */
 export class StoreSync {
   readonly #store: SyncedStore;
@@ -101,7 +101,7 @@ export class StoreSync {
     return share?.isContended === true && canWriteBack() ? share : undefined;
   }
 
-  /** A sync takes several requests for the file system's journal, and the checkpoint's file more. */
+  /** A sync takes several requests for the journal, and so does the checkpoint's own file. */
   async #rest(): Promise<void> {
     const share = this.#slowShare();
     const untilBytes = (share?.loggedBytes ?? 0) + rest.bytesMax;
