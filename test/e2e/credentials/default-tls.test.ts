@@ -25,9 +25,11 @@ const older = new TestedCluster('e2e-older');
 const newer = new TestedCluster('e2e-newer');
 /** It logs in over plaintext wherever a member accepts that. */
 const writer = new ContinuousWriter(older, applicationOf(older));
+const plain = new TestedCluster('e2e-plain');
+const plainWriter = new ContinuousWriter(plain);
 const step = story(writer);
 
-after(() => writer.stop());
+after(() => Promise.all([writer.stop(), plainWriter.stop()]));
 
 async function useOperator(wanted: string, tree?: string): Promise<void> {
   await installOperator(wanted, tree);
@@ -81,21 +83,30 @@ async function schemesOf(cluster: TestedCluster): Promise<string> {
 }
 
 step(
-  'a cluster of the last release keeps its members, its address and its writes, and is warned',
+  'clusters of the last release keep members, addresses and writes; one with passwords is warned',
   async (t) => {
     await buildRelease();
     await useOperator(released.image, released.tree);
+    await makeNamespace(plain.namespace);
+    await plain.apply({ size: 3 });
     await begin(older, 3);
     await backUp(older, 'old');
-    await writer.start();
-    const pods = await older.podUids();
+    await plain.settled(3);
+    await Promise.all([writer.start(), plainWriter.start()]);
+    const podsOfBoth = () => Promise.all([older.podUids(), plain.podUids()]);
+    const pods = await podsOfBoth();
     await useOperator(image);
     await older.statusWith('the warning', ({ warningDetails = [] }) =>
       warningDetails.some(({ reason }) => reason === 'PasswordsInPlaintext'),
     );
-    assert.deepEqual(await older.podUids(), pods);
-    await older.patch({ image });
+    assert.deepEqual(await podsOfBoth(), pods);
+    for (const cluster of [older, plain]) await cluster.patch({ image });
     await older.settled(3);
+    const { endpoints, warningDetails = [] } = await plain.settled(3);
+    assert.match(endpoints.client, /^http:/);
+    assert.ok(!warningDetails.some(({ reason }) => reason === 'PasswordsInPlaintext'));
+    await plain.assertKept(t, plainWriter);
+    await kubectl('delete', 'namespace', '--wait=false', plain.namespace);
     assert.equal(await schemesOf(older), 'plain http');
     await older.assertKept(t, writer, applicationOf(older));
   },
