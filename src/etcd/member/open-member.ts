@@ -122,13 +122,11 @@ function walOptionsOf({
   metrics,
   storage,
 }: Pick<OpenedMember, 'config' | 'environment' | 'metrics' | 'storage'>): WalOptions {
-  // With that fault of ext4, a sync of a growing file may lose the file's new size.
-  const mayGrow = !storage.warnings.some(({ name }) => name === 'ext4-fast-commit');
   return {
     clock,
     segmentBytes: limits.walSegmentBytes,
     fillStepBytes: limits.walFillStepBytes,
-    largeWriteBytes: mayGrow ? limits.walLargeWriteBytes : Number.POSITIVE_INFINITY,
+    largeWriteBytes: storage.mayLoseFileSize ? Number.POSITIVE_INFINITY : limits.walLargeWriteBytes,
     segmentsKept: config.walFilesMax,
     isSynced: config.isSynced,
     metrics: walMetrics(metrics, storage),

@@ -226,7 +226,8 @@ export class ReplaceableBackend implements Backend {
   async checkpoint(urgency?: Urgency): Promise<void> {
     while (this.#swapping !== undefined) await this.#swapping;
     if (this.#failure !== undefined) throw this.#failure;
-    const running = this.#live.backend.checkpoint(urgency);
+    // A defragmentation waits for every checkpoint, and its journal grows meanwhile.
+    const running = this.#live.backend.checkpoint(this.#journal ? 'awaited' : urgency);
     this.#checkpoints.add(running);
     try {
       await running;

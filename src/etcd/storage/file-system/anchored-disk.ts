@@ -18,7 +18,7 @@ type Anchor = { readonly path: string; readonly fd: number; readonly route: stri
  * through the folder's descriptor. Elsewhere that one call can reach the other folder.
  */
 export class AnchoredDisk implements Disk {
-  readonly share = new DiskShare(systemClock);
+  readonly share = new DiskShare(systemClock, () => performance.nodeTiming.idleTime);
   readonly #descriptorsDir: string;
   /** A folder comes before its parents. */
   readonly #anchors: Anchor[] = [];

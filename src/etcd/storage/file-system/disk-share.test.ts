@@ -3,28 +3,56 @@ import test from 'node:test';
 import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
 import { loggingDisk } from '../../../../test/support/storage/logging-disk.ts';
 import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
+import { slowShare } from '../../../../test/support/storage/slow-share.ts';
 import { DiskShare } from './disk-share.ts';
 import { SyncBehind } from './sync-behind.ts';
 
 const mib = 1024 * 1024;
 
-test('a disk is contended only while its log writes, and for ten minutes after a slow write', () => {
+test('a disk is slow for ten minutes after three slow writes, and not after fewer', () => {
   const clock = new ManualClock();
-  const share = new DiskShare(clock);
-  const after = (ms: number, writeMs?: number): boolean => {
+  const share = new DiskShare(clock, () => clock.monotonicMs());
+  const afterWriteOf = (ms: number): boolean => {
+    share.logWriteBegan();
     clock.advance(ms);
-    if (writeMs !== undefined) share.logWriteEnded(100, writeMs);
+    share.logWriteEnded(100);
     return share.isContended;
   };
-  assert.deepEqual([after(0), after(1, 19), after(1, 20)], [false, false, true]);
-  assert.deepEqual([after(499), after(1), after(590_000, 1)], [true, false, true]);
-  assert.equal(after(10_000, 1), false);
+  assert.deepEqual([19, 19, 19, 20, 20].map(afterWriteOf), Array(5).fill(false));
+  assert.equal(afterWriteOf(20), true);
+  clock.advance(590_000);
+  assert.equal(afterWriteOf(1), true);
+  clock.advance(10_000);
+  assert.deepEqual([1, 20, 20, 20].map(afterWriteOf), [false, false, false, true]);
+});
+
+test('a busy event loop does not make a disk slow', () => {
+  const clock = new ManualClock();
+  const share = new DiskShare(clock, () => 0);
+  for (let write = 0; write < 10; write += 1) {
+    share.logWriteBegan();
+    clock.advance(100);
+    share.logWriteEnded(100);
+  }
+  assert.equal(share.isContended, false);
+});
+
+test('nothing is held back while the log is quiet, or the volume is nearly full', () => {
+  const clock = new ManualClock();
+  const share = slowShare(clock);
+  const after = (ms: number): boolean => {
+    clock.advance(ms);
+    return share.isContended;
+  };
+  assert.deepEqual([after(499), after(1)], [true, false]);
+  share.logWriteBegan();
+  share.hurry();
+  assert.deepEqual([after(1_999), after(1)], [false, true]);
 });
 
 test('a write of the log that hangs does not take all turns from other work', async () => {
   const clock = new ManualClock();
-  const share = new DiskShare(clock);
-  share.logWriteEnded(100, 50);
+  const share = slowShare(clock);
   share.logWriteBegan();
   let hasTurn = false;
   void share.gap().then(() => (hasTurn = true));
@@ -39,16 +67,15 @@ test('a write of the log that hangs does not take all turns from other work', as
 });
 
 test('a large file goes to a slow disk in portions, each after a write of the log', async () => {
-  const [share, memory, lines] = [new DiskShare(new ManualClock()), new MemoryDisk(), []];
+  const [share, memory, lines] = [slowShare(new ManualClock()), new MemoryDisk(), []];
   const writes = new SyncBehind(await loggingDisk(memory, lines).open('/copy', 'create'), share);
   const bytes = Buffer.alloc(2.5 * mib, 'abc');
-  share.logWriteEnded(100, 50);
   share.logWriteBegan();
   writes.start(bytes, 0, true);
   for (let portions = 0; portions < 3; portions += 1) {
     await turns();
     assert.equal(lines.length, 1 + portions);
-    share.logWriteEnded(100, 1);
+    share.logWriteEnded(100);
     share.logWriteBegan();
   }
   await writes.end();

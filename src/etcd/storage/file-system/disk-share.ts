@@ -1,8 +1,9 @@
 import type { Clock } from '../../../base/clock.ts';
 
-/** A disk that takes this long for one write of the log counts as slow, for `slowForMs`. */
-const slowWriteMs = 20;
-const slowForMs = 10 * 60_000;
+/** A disk counts as slow while so many writes of the log have waited this long for it recently. */
+const slow = { writes: 3, waitMs: 20, withinMs: 10 * 60_000 };
+/** The volume's guard repeats its call at least once a second while room is short. */
+const hurryMs = 2_000;
 /** A log that has written nothing for this long leaves the whole disk to other work. */
 const quietMs = 500;
 /** Other work gets a turn at least this often, whatever the log does. */
@@ -22,32 +23,52 @@ export class DiskShare {
   readonly clock: Clock;
   /** All that the log has written durably. */
   loggedBytes = 0;
+  readonly #idleMs: () => number;
   #isLogWriting = false;
+  #idleAtBeginMs = 0;
   #loggedAtMs = Number.NEGATIVE_INFINITY;
-  #slowAtMs = Number.NEGATIVE_INFINITY;
+  /** When the last slow writes ended, the oldest first. */
+  readonly #slowAtMs: number[] = Array(slow.writes).fill(Number.NEGATIVE_INFINITY);
+  #hurriedAtMs = Number.NEGATIVE_INFINITY;
   #turn: PromiseWithResolvers<void> | undefined;
   #hasTimer = false;
 
-  constructor(clock: Clock) {
+  /**
+   * `idleMs` is the total time that the event loop has had nothing to do. Only such time counts as
+   * waiting for the disk, so a long garbage collection does not make a fast disk look slow.
+   */
+  constructor(clock: Clock, idleMs: () => number) {
     this.clock = clock;
+    this.#idleMs = idleMs;
   }
 
   /** True while a large write would hold up clients. */
   get isContended(): boolean {
     const nowMs = this.clock.monotonicMs();
     const isLogBusy = this.#isLogWriting || nowMs - this.#loggedAtMs < quietMs;
-    return isLogBusy && nowMs - this.#slowAtMs < slowForMs;
+    const isSlow = nowMs - (this.#slowAtMs[0] as number) < slow.withinMs;
+    return isLogBusy && isSlow && nowMs - this.#hurriedAtMs >= hurryMs;
+  }
+
+  /** Holds no work back for a while. On a nearly full volume, only a checkpoint frees the log. */
+  hurry(): void {
+    this.#hurriedAtMs = this.clock.monotonicMs();
   }
 
   logWriteBegan(): void {
     this.#isLogWriting = true;
+    this.#idleAtBeginMs = this.#idleMs();
   }
 
-  logWriteEnded(bytes: number, ms: number): void {
+  /** Call it after a write that has failed too. */
+  logWriteEnded(bytes: number): void {
     this.#isLogWriting = false;
     this.loggedBytes += bytes;
     this.#loggedAtMs = this.clock.monotonicMs();
-    if (ms >= slowWriteMs) this.#slowAtMs = this.#loggedAtMs;
+    if (this.#idleMs() - this.#idleAtBeginMs >= slow.waitMs) {
+      this.#slowAtMs.shift();
+      this.#slowAtMs.push(this.#loggedAtMs);
+    }
     this.#giveTurn();
   }
 

@@ -94,6 +94,9 @@ test('where only root could see fast_commit the log says so', async () => {
   const { watch, lines } = await watchOf({ '/data': facts });
   assert.deepEqual(watch.warnings, []);
   assert.match(lines.join('\n'), /only root can see: dumpe2fs/);
+  assert.equal(watch.mayLoseFileSize, true);
+  const repaired = await watchOf({ '/data': { ...facts, kernel: '5.10.94' } });
+  assert.equal(repaired.watch.mayLoseFileSize, false);
 });
 
 test('a slow disk is reported once, and so is its recovery', async () => {

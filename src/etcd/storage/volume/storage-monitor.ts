@@ -8,6 +8,7 @@ import { readStorageFacts, type StorageFacts } from './storage-facts.ts';
 import {
   fileSystemWarnings,
   isFastCommitUnknown,
+  mayHaveFastCommitProblem,
   type StorageWarning,
   SyncTimes,
   slowDiskWarning,
@@ -32,6 +33,8 @@ const probeName = 'disk-probe.tmp';
  * member from starting or serving.
  */
 export class StorageMonitor {
+  /** True if the kernel may have the fault by which a synced file loses its new size. */
+  readonly mayLoseFileSize: boolean;
   readonly #options: StorageMonitorOptions;
   readonly #syncs = new SyncTimes(limits.slowDisk);
   readonly #fileSystem: readonly StorageWarning[];
@@ -44,21 +47,28 @@ export class StorageMonitor {
   static async open(options: StorageMonitorOptions): Promise<StorageMonitor> {
     const { dataDir, walDir, disk, log, readFacts = readStorageFacts } = options;
     const warnings: StorageWarning[] = [];
+    let mayLoseFileSize = false;
     const dirs = walDir.startsWith(`${dataDir}/`) ? [dataDir] : [dataDir, walDir];
     for (const dir of dirs) {
       try {
         // The WAL directory may not exist before the first start.
         const facts = await readFacts((await disk.exists(dir)) ? dir : join(dir, '..'));
         warnings.push(...fileSystemWarnings({ ...facts, path: dir }));
+        mayLoseFileSize ||= mayHaveFastCommitProblem(facts);
         if (isFastCommitUnknown(facts)) log.info(fastCommitHint, { dir, kernel: facts.kernel });
       } catch (error) {
         log.info('cannot inspect the file system of a folder', { dir, error });
       }
     }
-    return new StorageMonitor(options, warnings);
+    return new StorageMonitor(options, warnings, mayLoseFileSize);
   }
 
-  private constructor(options: StorageMonitorOptions, fileSystem: readonly StorageWarning[]) {
+  private constructor(
+    options: StorageMonitorOptions,
+    fileSystem: readonly StorageWarning[],
+    mayLoseFileSize: boolean,
+  ) {
+    this.mayLoseFileSize = mayLoseFileSize;
     this.#options = options;
     this.#fileSystem = fileSystem;
     for (const warning of fileSystem) this.#warn(warning);

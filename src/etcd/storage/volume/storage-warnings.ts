@@ -72,6 +72,10 @@ export function isFastCommitUnknown(facts: StorageFacts): boolean {
   return facts.fastCommit === 'unknown' && hasFastCommitBugs(facts.kernel);
 }
 
+export function mayHaveFastCommitProblem(facts: StorageFacts): boolean {
+  return isFastCommitUnknown(facts) || hasFastCommitProblem(facts);
+}
+
 function hasFastCommitProblem(facts: StorageFacts): boolean {
   return facts.fastCommit === 'on' && hasFastCommitBugs(facts.kernel);
 }

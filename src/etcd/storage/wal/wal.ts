@@ -301,6 +301,7 @@ export class Wal {
   /** Makes room on a full volume: removes the segments that only `segmentsKept` has kept. */
   releaseUnneeded(): Promise<void> {
     this.#isShortOfRoom = true;
+    this.#disk.share?.hurry();
     return this.#queueRelease(this.#releasedIndex, 1);
   }
 
@@ -382,8 +383,9 @@ export class Wal {
    * must know that its last write may have failed on new blocks (tail.ts).
    */
   async #extend(file: DiskFile, end: number): Promise<void> {
-    let to = this.#hasSmallWrites ? end + this.#fillStepBytes : end;
-    if (to === this.#segmentBytes) to += LENGTH_FIELD_BYTES;
+    const stepEnd = Math.min(end + this.#fillStepBytes, this.#segmentBytes - LENGTH_FIELD_BYTES);
+    let to = this.#hasSmallWrites ? stepEnd : end;
+    if (end === this.#segmentBytes) to = end + LENGTH_FIELD_BYTES;
     await fillWithZeros(file, end, to);
     this.#filledBytes = to;
     this.#mayEndInZeros ||= to > end;
@@ -444,7 +446,7 @@ export class Wal {
     if (!mustSync) return;
     if (!inOneTrip) await this.#sync(file);
     this.#writeBytes += (unsyncedBytes - this.#writeBytes) / 8;
-    this.#disk.share?.logWriteEnded(unsyncedBytes, this.#clock.monotonicMs() - started);
+    this.#disk.share?.logWriteEnded(unsyncedBytes);
   }
 
   #isSynced(): boolean {
@@ -499,6 +501,7 @@ export class Wal {
   #fail(error: unknown, batch: readonly Append[]): Error {
     const failure = new Error(`wal: ${this.#dir} can no longer be written`, { cause: error });
     this.#failure = failure;
+    this.#disk.share?.logWriteEnded(0);
     for (const append of batch) append.reject(failure);
     for (const append of this.#waiting) append.reject(failure);
     this.#waiting = [];

@@ -203,7 +203,6 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       fd: this.#fd,
       path,
       share: this.#options.disk.share,
-      committing: () => this.#committing,
       sizeBytes: () => this.sizeBytes(),
       isAwaited: () => this.#isAwaited || this.#next !== undefined || this.#isClosing,
     });
@@ -400,7 +399,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       meter?.committed((meter.clock.monotonicMs() - startMs) / 1_000);
       // The new pages are still in the processor's cache, and the next checkpoint need not wait.
       if (fillsGaps) await this.#gaps.fillAfterCommit(this.#pageCount());
-      if (this.#running === undefined) this.#sync?.committed(part.count);
+      this.#sync?.committed(part.count, this.#running !== undefined);
     }
     this.#isWhole = isWhole;
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { ManualClock, turns } from '../../../../../test/support/manual-clock.ts';
-import { DiskShare } from '../../file-system/disk-share.ts';
+import { slowShare } from '../../../../../test/support/storage/slow-share.ts';
 import type { FileRange } from '../../file-system/range-writeback.ts';
 import { pacePages } from './paced-pages.ts';
 
@@ -14,9 +14,8 @@ async function pace(
   { bytes = 2_000, everyMs = 25, spreadMs = 8_000, writesMax = Number.POSITIVE_INFINITY },
 ) {
   const clock = new ManualClock(0);
-  const share = new DiskShare(clock);
+  const share = slowShare(clock);
   const portions: (readonly FileRange[])[] = [];
-  share.logWriteEnded(0, 50);
   let isDone = false;
   const write = async (ranges: readonly FileRange[]) => void portions.push(ranges);
   const pacing = { share, spreadMs: () => spreadMs, fileBytes: () => 0, write };
@@ -24,7 +23,7 @@ async function pace(
   await turns(1);
   for (let writes = 0; !isDone; writes += 1) {
     clock.advance(everyMs);
-    if (writes < writesMax) share.logWriteEnded(bytes, 1);
+    if (writes < writesMax) share.logWriteEnded(bytes);
     await turns(1);
   }
   const sentBytes = portions.flat().reduce((sum, range) => sum + range.bytes, 0);

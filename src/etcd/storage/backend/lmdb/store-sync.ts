@@ -25,8 +25,6 @@ export type SyncedStore = {
   readonly fd: number;
   readonly path: string;
   readonly share: DiskShare | undefined;
-  /** The commit that is running. The meta pages cannot be read meanwhile. */
-  readonly committing: () => Promise<void> | undefined;
   readonly sizeBytes: () => number;
   /** True while somebody waits for a checkpoint. */
   readonly isAwaited: () => boolean;
@@ -43,6 +41,8 @@ export class StoreSync {
   readonly #writebackFd: number;
   /** The last commit whose pages were sent. The checkpoint's reader keeps its pages intact. */
   #sent: Meta;
+  /** The newest commit that pacing knows. The meta pages cannot be read while a commit runs. */
+  #latest: Meta;
   #sentAtLogBytes = 0;
   /** The work that `committed` has started. A sync that failed stays here for good. */
   #early: Promise<void> | undefined;
@@ -52,6 +52,7 @@ export class StoreSync {
   constructor(store: SyncedStore) {
     this.#store = store;
     this.#sent = newestMeta(readMetaPages(store.fd));
+    this.#latest = this.#sent;
     this.#writebackFd = openSync(store.path, 'r');
   }
 
@@ -61,13 +62,15 @@ export class StoreSync {
   }
 
   /**
-   * Call it after each commit between checkpoints, to keep the next checkpoint short. A fast disk
-   * gets whole syncs. The kernel reports a failure only once, so that checkpoint must inherit it.
+   * Call it right after each commit. Between checkpoints it starts work that keeps the next one
+   * short, and on a fast disk that is a whole sync. The kernel reports a failure only once, so that
+   * checkpoint must inherit it.
    */
-  committed(changes: number): void {
+  committed(changes: number, isInCheckpoint: boolean): void {
     this.#unsyncedChanges += changes;
-    if (this.#early !== undefined) return;
     const share = this.#slowShare();
+    if (share !== undefined) this.#latest = newestMeta(readMetaPages(this.#store.fd));
+    if (this.#early !== undefined || isInCheckpoint) return;
     const isDue = share
       ? share.loggedBytes - this.#sentAtLogBytes >= earlyRoundBytes
       : this.#unsyncedChanges >= limits.flushedChangesMin;
@@ -81,6 +84,7 @@ export class StoreSync {
 
   /** Makes the commit `kept` durable. Rejects if any write to the file has failed. */
   async sync(kept: Meta): Promise<void> {
+    if (this.#latest.transaction < kept.transaction) this.#latest = kept;
     if (this.#early !== undefined) await this.#early;
     const isSlow = this.#slowShare() !== undefined;
     if (isSlow) await this.#pace(roundsMs, () => this.#rest());
@@ -111,13 +115,11 @@ export class StoreSync {
   }
 
   async #pace(rounds: readonly number[], afterwards?: () => Promise<void>): Promise<void> {
-    const { fd, committing, sizeBytes, isAwaited } = this.#store;
+    const { fd, sizeBytes, isAwaited } = this.#store;
     this.#isPacing = true;
     try {
       for (const roundMs of rounds) {
-        // The commit's own caller gets its failure.
-        while (committing() !== undefined) await committing()?.catch(() => {});
-        const [share, from, to] = [this.#slowShare(), this.#sent, newestMeta(readMetaPages(fd))];
+        const [share, from, to] = [this.#slowShare(), this.#sent, this.#latest];
         if (share === undefined || to.transaction === from.transaction) break;
         [this.#sent, this.#sentAtLogBytes] = [to, share.loggedBytes];
         await pacePages(pagesWrittenBetween(fd, from, to), {
