@@ -112,3 +112,19 @@ test('a large deletion is counted again only if its values would come from the d
     assert.deepEqual([a.liveKeys, a.usedBytes, a.history.bytes], model.of('a', 0));
   }
 });
+
+test('a count that a damaged index takes below zero begins again', () => {
+  const machine = new StateMachine(new MemoryBackend());
+  const { store } = machine.state;
+  const key = utf8Bytes('a/1');
+  store.countPrefixes(quotasOf('a/'));
+  finishScans(store);
+  const [change] = machine.apply({ put: { key, value: new Uint8Array(10) } }).changes;
+  const [count] = countsOf(store);
+  assert.ok(count !== undefined && change !== undefined);
+  const { usedBytes } = count;
+  count.count(change, 20, 2_000, 0n);
+  assert.equal(count.usedBytes, 0);
+  finishScans(store);
+  assert.equal(count.usedBytes, usedBytes);
+});

@@ -92,6 +92,8 @@ export class PrefixCount implements VersionVisitor {
     }
     if (type === 0) this.live(bytes);
     else this.old(bytes, main);
+    // A damaged index can name a version that was replaced before, which is then subtracted twice.
+    if (this.usedBytes < 0) return this.restartScan();
     // Larger writes that were in flight, or came through Go members, must not use up the allowance.
     const { growthBytesMax, leasedKeyBytesMax } = limits.fullPrefix;
     const growth = this.usedBytes - usedBytes;
