@@ -77,7 +77,7 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
     ['read-commit', 12, /beyond the last index/],
     ['counted-compaction', 4, /counts .* and a scan/],
     ['counted-slices', 64, /counts .* and a scan/],
-    ['suspicion-timeout', 146, /a needless election/],
+    ['suspicion-timeout', 255, /a needless election/],
     ['best-candidate', 7, /no write within|split the vote/],
   ] as const) {
     test(`the simulation finds the fault that comes back without ${repair}`, async () => {

@@ -4,7 +4,7 @@ import { sim } from '../sim-process.ts';
 import { plannedSteps, stepFaults } from './steps.ts';
 
 /** Together they reach all that is asserted. After a change, other seeds may be needed for that. */
-const seeds = [4, 5, 7, 12, 45];
+const seeds = [8, 9, 16, 17, 24, 28, 29];
 
 const rare = [
   'planned promotion',
