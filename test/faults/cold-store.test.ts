@@ -55,6 +55,8 @@ test('a list from a cold store reads less than two pages from the disk for each 
         // Without the cache of recent writes, and with every page clean.
         await member.stop();
         await cluster.restart(member);
+        // The check of each start reads the whole store, and may outlast the start.
+        await member.logs(/("checked the store".*){2}/s);
         const [store] = globSync(`${member.config.dataDir}/**/state.lmdb`);
         execFileSync('dd', [`if=${store}`, 'iflag=nocache', 'count=0', 'status=none']);
         const readBytes = (): number =>

@@ -116,12 +116,13 @@ step(
     );
     const used = new Set(rules.flatMap(({ query }) => query.match(/\w+(?=\{)/g) ?? []));
     const known = new Set(await prometheus.ask<string[]>('label/__name__/values'));
-    // These have a series only for each client at risk, alarm, differing store or warning.
+    // These have a series only for each client at risk, alarm, bad store or warning.
     assert.deepEqual(
       [...used].filter((name) => !known.has(name)),
       [
         'etcd_ts_operator_cluster_client_at_risk',
         'etcd_debugging_server_alarms',
+        'etcd_ts_operator_cluster_damaged_store',
         'etcd_ts_member_differs',
         'etcd_ts_operator_cluster_warning',
       ],
