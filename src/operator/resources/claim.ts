@@ -25,7 +25,8 @@ export function memberVolumePlan(
     storageClassName,
     sizeRequest: volumeSizeRequest,
     isOwned,
-    ...(cluster.spec.tls?.peer?.isDefault && { hasPeerTls: true }),
+    // Also if the manifest asks for it, because the next cluster's manifest may say nothing.
+    ...(cluster.spec.tls?.peer && { hasPeerTls: true }),
   };
 }
 

@@ -305,6 +305,18 @@ test('both rounds of restarts begin in a window', async () => {
   assert.deepEqual([scene.peers, scene.restarts, scene.warning], ['tls', 6, undefined]);
 });
 
+test('a new EtcdCluster without tls.peer keeps the peer TLS that the deleted one asked for', async () => {
+  const scene = await Scene.of('upgraded', retained);
+  scene.world.set('tls', { peer: {} });
+  await scene.rest();
+  scene.forget();
+  scene.world.makeAgain();
+  scene.loseStatus();
+  scene.world.set('tls', undefined);
+  await scene.rest();
+  assert.equal(scene.seen, 'tls');
+});
+
 test('peer TLS outlasts tls.peer and a lost CA, and ends only with the opt-out', async () => {
   const scene = await Scene.of('upgraded', { tls: { peer: {} } });
   const { world } = scene;

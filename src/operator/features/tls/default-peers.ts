@@ -135,10 +135,8 @@ export function openPortWarning(input: PlanInput): Omit<Warning, 'reason'> | und
 
 /** Claims outlive the EtcdCluster, and tell its successor how to start. New ones have the mark. */
 export const markVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] }, (input) => {
-  const { cluster, observed, state } = input;
+  const { observed, state } = input;
   const isWanted = (state.tls.stages?.peer ?? 'plain') !== 'plain';
-  // A manifest with `tls.peer` says so itself.
-  if (isWanted && !cluster.spec.tls?.peer?.isDefault) return proceed;
   // An update that waits for its turn has changed no member yet.
   const { workloads } = observed;
   const hasPeerTls = isWanted && (!workloads.length || commonStage(workloads, 'peer') !== 'plain');
