@@ -1,7 +1,7 @@
 /** Go etcd reads the files that etcd-ts writes, and the other way round. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
@@ -115,7 +115,9 @@ async function moveToEtcdAndBack(t: TestContext, kind: 'etcd' | 'etcd-3.6'): Pro
     [0, 1],
   );
 
-  await appendPut(log);
+  await appendPuts(log);
+  const last = readdirSync(walDir).findLast((name) => name.startsWith('0000000000000002'));
+  assert.ok(statSync(join(walDir, last ?? 'none')).size < 8_000_000, 'the last segment has grown');
 
   const db = openBbolt(join(member.config.dataDir, 'member/snap/db'));
   const values = [...db.entries('key')].map(([, value]) => utf8Text(decodeKeyValue(value).value));
@@ -135,12 +137,18 @@ async function moveToEtcdAndBack(t: TestContext, kind: 'etcd' | 'etcd-3.6'): Pro
   run('etcdutl', ['migrate', `--data-dir=${member.config.dataDir}`, `--target-version=${target}`]);
 }
 
-/** Appends one put, as a member would, to the log that Go etcd wrote. */
-async function appendPut({ wal, entries, hardState }: OpenedWal): Promise<void> {
-  const put = { key: utf8Bytes('appended'), value: utf8Bytes('by us') };
-  const data = encodeInternalRaftRequest({ header: { ID: 77n }, put });
-  const index = (entries.at(-1)?.index ?? 0) + 1;
-  const state = { ...hardState, commit: index };
-  await wal.append([{ type: 0, term: hardState.term, index, data }], state, true);
+/**
+ * Appends puts, as a member would, to the log that Go etcd wrote. The large ones leave segments
+ * that have grown without zeros: a closed one, and the last.
+ */
+async function appendPuts({ wal, entries, hardState }: OpenedWal): Promise<void> {
+  let index = entries.at(-1)?.index ?? 0;
+  for (const value of [...Array(70).fill(new Uint8Array(500_000).fill(1)), utf8Bytes('by us')]) {
+    index += 1;
+    const put = { key: utf8Bytes('appended'), value };
+    const data = encodeInternalRaftRequest({ header: { ID: BigInt(index) }, put });
+    const state = { ...hardState, commit: index };
+    await wal.append([{ type: 0, term: hardState.term, index, data }], state, true);
+  }
   await wal.close();
 }
