@@ -13,7 +13,6 @@ import { haltReasonOf, hasQuorum, isHealthy, voters } from '../../core/state.ts'
 import {
   act,
   type PlanInput,
-  proceed,
   type Reporter,
   type StepInput,
   subReconciler,
