@@ -37,7 +37,8 @@ export class TlsPuts {
     const puts: Promise<void>[] = [];
     while (!isOver()) {
       const dueMs = startMs + (puts.length * 1_000) / perSecond;
-      if (dueMs > performance.now()) await sleep(dueMs - performance.now());
+      const waitMs = dueMs - performance.now();
+      if (waitMs > 0) await sleep(waitMs);
       puts.push(this.#put(Math.min(dueMs, performance.now())));
       puts.at(-1)?.catch(() => {}); // Awaited below.
     }
