@@ -17,7 +17,7 @@ const turnMsMax = 250;
  *   log     ██    ██    ██    ██
  *   other     ▒▒    ▒▒    ▒▒    ▒▒
  *
- * Nobody has to state the disk's speed: the times of the log's own writes show it.
+ * The disk's speed needs no setting: the times of the log's own writes show it.
  */
 export class DiskShare {
   readonly clock: Clock;
