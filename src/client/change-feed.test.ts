@@ -87,7 +87,10 @@ async function follow(t: TestContext, member: Member) {
   const position = { revision: 1, changes: undefined, isStored: true, completeMs: undefined };
   const troubles: string[] = [];
   const feed = new ChangeFeed(position, 0, {
-    ...{ clock: member.clock, stop: stop.signal, frozenMs: 10_000, askMs: 1_000 },
+    clock: member.clock,
+    stop: stop.signal,
+    frozenMs: 10_000,
+    askMs: 1_000,
     connect: async (bytesMax) => {
       member.limits.push(bytesMax);
       return member as unknown as Connection;

@@ -83,10 +83,16 @@ async function start(t: TestContext, settings: Partial<ConnectionSettings> = {})
   const port = await serveGrpc(t, member.handlers);
   const connection = new Connection(
     {
-      ...{ endpoints: [`127.0.0.1:${port}`], tls: undefined, token: undefined },
-      ...{ login: { user: 'root', password: 'secret' }, dialTimeoutMs: 60_000 },
-      ...{ keepAliveMs: 60_000, keepAliveTimeoutMs: 600_000 },
-      ...{ sendBytesMax: 100, receiveBytesMax: -1, ...settings },
+      endpoints: [`127.0.0.1:${port}`],
+      tls: undefined,
+      token: undefined,
+      login: { user: 'root', password: 'secret' },
+      dialTimeoutMs: 60_000,
+      keepAliveMs: 60_000,
+      keepAliveTimeoutMs: 600_000,
+      sendBytesMax: 100,
+      receiveBytesMax: -1,
+      ...settings,
     },
     clock,
   );

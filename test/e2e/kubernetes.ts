@@ -96,10 +96,19 @@ export async function installChart(
   const colon = from.image.lastIndexOf(':');
   await command(
     'helm',
-    ...['upgrade', '--install', name, join(from.tree, 'charts/etcd-operator')],
-    ...['--namespace', operatorNamespace, '--wait', '--timeout', '300s'],
-    ...['--set', `image.repository=${from.image.slice(0, colon)}`],
-    ...['--set', `image.tag=${from.image.slice(colon + 1)}`],
+    'upgrade',
+    '--install',
+    name,
+    join(from.tree, 'charts/etcd-operator'),
+    '--namespace',
+    operatorNamespace,
+    '--wait',
+    '--timeout',
+    '300s',
+    '--set',
+    `image.repository=${from.image.slice(0, colon)}`,
+    '--set',
+    `image.tag=${from.image.slice(colon + 1)}`,
     ...flags,
   );
 }

@@ -39,7 +39,9 @@ export async function startControlPlane(
   writeFileSync(kubeconfig, kubeconfigOf(api));
   const manager = stack.use(
     new RunningCommand(labProgram('kube-controller-manager'), [
-      ...[`--kubeconfig=${kubeconfig}`, '--secure-port=0', '--leader-elect'],
+      `--kubeconfig=${kubeconfig}`,
+      '--secure-port=0',
+      '--leader-elect',
       `--controllers=${controllers}`,
     ]),
   );

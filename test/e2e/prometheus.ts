@@ -140,7 +140,10 @@ function targetsOf({ metadata = {}, spec, status }: V1Pod, endpoint: string): re
       ...Object.fromEntries(discovered),
       __meta_kubernetes_pod_container_name: container,
       __meta_kubernetes_pod_ready: ready.toLowerCase(),
-      ...{ namespace: metadata.namespace, pod: metadata.name, container, endpoint },
+      namespace: metadata.namespace,
+      pod: metadata.name,
+      container,
+      endpoint,
     },
   }));
 }

@@ -21,8 +21,16 @@ export const s3Bucket = 'backups';
 export const s3Endpoint = 'http://s3:7070';
 
 const serverFlags = [
-  ...['--access', s3Keys.AWS_ACCESS_KEY_ID, '--secret', s3Keys.AWS_SECRET_ACCESS_KEY],
-  ...['--port', '127.0.0.1:7071', 'posix', '--sidecar', '/s3/meta', '/s3/data'],
+  '--access',
+  s3Keys.AWS_ACCESS_KEY_ID,
+  '--secret',
+  s3Keys.AWS_SECRET_ACCESS_KEY,
+  '--port',
+  '127.0.0.1:7071',
+  'posix',
+  '--sidecar',
+  '/s3/meta',
+  '/s3/data',
 ];
 
 /**
@@ -70,7 +78,9 @@ process.on('SIGTERM', () => process.exit(0));
 export async function startS3(namespace: string, claimName: string): Promise<void> {
   const labels = { app: 's3' };
   await applyManifest({
-    ...{ apiVersion: 'v1', kind: 'Service', metadata: { namespace, name: 's3' } },
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { namespace, name: 's3' },
     spec: { selector: labels, ports: [{ port: 7070 }] },
   });
   const securityContext = {
@@ -79,16 +89,23 @@ export async function startS3(namespace: string, claimName: string): Promise<voi
     capabilities: { drop: ['ALL'] },
   };
   await applyManifest({
-    ...{ apiVersion: 'v1', kind: 'Pod', metadata: { namespace, name: 's3', labels } },
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { namespace, name: 's3', labels },
     spec: {
       securityContext: {
-        ...{ runAsNonRoot: true, runAsUser: 65_532, fsGroup: 65_532 },
+        runAsNonRoot: true,
+        runAsUser: 65_532,
+        fsGroup: 65_532,
         seccompProfile: { type: 'RuntimeDefault' },
       },
       terminationGracePeriodSeconds: 1,
       containers: [
         {
-          ...{ name: 's3', image, command: ['node', '-e', receiver], securityContext },
+          name: 's3',
+          image,
+          command: ['node', '-e', receiver],
+          securityContext,
           volumeMounts: [
             { name: 's3', mountPath: '/s3' },
             { name: 'claim', mountPath: '/claim', readOnly: true },

@@ -27,8 +27,10 @@ import { repositoryRoot } from '../support/processes/peers.ts';
 export const operatorName = { namespace: 'etcd-system', name: 'etcd-operator' };
 
 export const namespaces: Resource = {
-  ...{ apiVersion: 'v1', kind: 'Namespace' },
-  ...{ plural: 'namespaces', isNamespaced: false },
+  apiVersion: 'v1',
+  kind: 'Namespace',
+  plural: 'namespaces',
+  isNamespaced: false,
 };
 
 /** One request of the operator. */
@@ -66,15 +68,19 @@ export class ControlPlane implements AsyncDisposable {
     const { namespace, name } = operatorName;
     const [policyFile, auditFile] = [join(folder, 'audit-policy.json'), join(folder, 'audit.log')];
     const policy = {
-      ...{ apiVersion: 'audit.k8s.io/v1', kind: 'Policy', omitStages: ['RequestReceived'] },
+      apiVersion: 'audit.k8s.io/v1',
+      kind: 'Policy',
+      omitStages: ['RequestReceived'],
       rules: [{ level: 'Metadata', users: [`system:serviceaccount:${namespace}:${name}`] }],
     };
     writeFileSync(policyFile, JSON.stringify(policy));
     const server = await startLoneApiServer([
-      ...['--authorization-mode=RBAC', '--service-cluster-ip-range=10.0.0.0/16'],
+      '--authorization-mode=RBAC',
+      '--service-cluster-ip-range=10.0.0.0/16',
       // These wait for controllers that have no stand-in.
       '--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection,TaintNodesByCondition',
-      ...[`--audit-policy-file=${policyFile}`, `--audit-log-path=${auditFile}`],
+      `--audit-policy-file=${policyFile}`,
+      `--audit-log-path=${auditFile}`,
       '--audit-log-maxsize=10000',
     ]);
     server.shell(`kubectl create namespace ${namespace}
@@ -165,7 +171,9 @@ export class ControlPlane implements AsyncDisposable {
     const { url: server, caFile } = this.server;
     const context = { cluster: 'fleet', user: 'fleet', namespace: operatorName.namespace };
     return JSON.stringify({
-      ...{ apiVersion: 'v1', kind: 'Config', 'current-context': 'fleet' },
+      apiVersion: 'v1',
+      kind: 'Config',
+      'current-context': 'fleet',
       clusters: [{ name: 'fleet', cluster: { server, 'certificate-authority': caFile } }],
       users: [{ name: 'fleet', user: { token } }],
       contexts: [{ name: 'fleet', context }],

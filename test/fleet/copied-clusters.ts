@@ -29,14 +29,21 @@ import { NODES_PER_ZONE, type Nodes, nodeName, zoneName, zoneOf } from './nodes.
 import type { StandIns } from './stand-ins.ts';
 
 const addresses: Resource = {
-  ...{ apiVersion: 'networking.k8s.io/v1', kind: 'IPAddress' },
-  ...{ plural: 'ipaddresses', isNamespaced: false },
+  apiVersion: 'networking.k8s.io/v1',
+  kind: 'IPAddress',
+  plural: 'ipaddresses',
+  isNamespaced: false,
 };
 
 /** The kinds of a cluster's namespace. */
 const kinds = [
-  ...[resources.etcdCluster, resources.statefulSet, resources.pod, resources.volumeClaim],
-  ...[resources.secret, resources.service, resources.disruptionBudget],
+  resources.etcdCluster,
+  resources.statefulSet,
+  resources.pod,
+  resources.volumeClaim,
+  resources.secret,
+  resources.service,
+  resources.disruptionBudget,
 ];
 
 /** Where the API server stores a kind, if not under its plural. */
@@ -156,7 +163,10 @@ function certificatesFor(cluster: EtcdCluster): ReadonlyMap<string, V1Secret> {
   const issued = new Map<string, V1Secret>();
   for (const _ of ['authorities', 'certificates']) {
     const secrets = [...issued].map(([name, secret]) => ({
-      ...{ name, isOurs: true, refusal: undefined, data: textsIn(secret) },
+      name,
+      isOurs: true,
+      refusal: undefined,
+      data: textsIn(secret),
       annotations: secret.metadata?.annotations ?? {},
     }));
     const input = { cluster, secrets, managed: undefined, clusterDomain: 'cluster.local' };

@@ -29,7 +29,8 @@ import { Workloads } from './workloads.ts';
 export type StoredCluster = KubernetesObject & { readonly status?: EtcdClusterStatus };
 
 const spec = {
-  ...{ size: 3, auth: { enabled: true } },
+  size: 3,
+  auth: { enabled: true },
   tls: { client: { provider: 'auto' }, peer: { provider: 'auto' } },
 };
 

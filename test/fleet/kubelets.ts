@@ -93,7 +93,9 @@ export class Kubelets {
     const { namespace } = nameOf(pod);
     const address = pod.status?.podIP ?? this.#nodes.newAddress(zoneOf(pod.spec?.nodeName ?? ''));
     const container = await this.#start({
-      ...{ pod, address, ...commandOf(pod) },
+      pod,
+      address,
+      ...commandOf(pod),
       secret: (name) => this.#filesOf({ namespace, name }),
       onChange: () => this.#enqueue(pod),
     });
@@ -135,14 +137,19 @@ function statusOf(
     volumeMounts = [],
   } = pod.spec?.containers[0] ?? {};
   const condition = (type: string, holds: boolean) => ({
-    ...{ type, status: holds ? 'True' : 'False', lastTransitionTime: new Date() },
+    type,
+    status: holds ? 'True' : 'False',
+    lastTransitionTime: new Date(),
   });
   const id = (pod.metadata?.uid ?? '').replaceAll('-', '').repeat(2);
   const ended = { reason: 'Error', exitCode: 1, finishedAt: new Date() };
   return {
-    ...{ phase: 'Running', startTime: startedAt },
-    ...{ podIP: address, podIPs: [{ ip: address }] },
-    ...{ hostIP: '127.0.0.1', hostIPs: [{ ip: '127.0.0.1' }] },
+    phase: 'Running',
+    startTime: startedAt,
+    podIP: address,
+    podIPs: [{ ip: address }],
+    hostIP: '127.0.0.1',
+    hostIPs: [{ ip: '127.0.0.1' }],
     conditions: [
       ...['PodReadyToStartContainers', 'Initialized'].map((type) => condition(type, true)),
       ...['Ready', 'ContainersReady'].map((type) => condition(type, ready)),
@@ -150,8 +157,15 @@ function statusOf(
     ],
     containerStatuses: [
       {
-        ...{ name, image, imageID: `${image}@sha256:${id}`, containerID: `containerd://${id}` },
-        ...{ ready, restartCount, started: isRunning, resources, volumeMounts },
+        name,
+        image,
+        imageID: `${image}@sha256:${id}`,
+        containerID: `containerd://${id}`,
+        ready,
+        restartCount,
+        started: isRunning,
+        resources,
+        volumeMounts,
         state: isRunning ? { running: { startedAt } } : { terminated: ended },
       },
     ],

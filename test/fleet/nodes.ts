@@ -87,7 +87,8 @@ export class Nodes {
   async markUnreachable(zone: number): Promise<void> {
     const { client } = this.#plane;
     const taints = ['NoSchedule', 'NoExecute'].map((effect) => ({
-      ...{ key: 'node.kubernetes.io/unreachable', effect },
+      key: 'node.kubernetes.io/unreachable',
+      effect,
     }));
     for (const name of nodesOf(zone)) {
       const node = { namespace: '', name };

@@ -34,12 +34,19 @@ export class OperatorPod {
     this.#group.limit(limitMib);
     const [program, ...prefix] = this.#group.runBy;
     const args = [
-      ...[...prefix, etcdTs, 'operator', ...(container.args ?? []), '--kubeconfig=kubeconfig'],
-      ...[`--metrics-address=${address}`, `--health-address=${address}`, ...flags],
+      ...prefix,
+      etcdTs,
+      'operator',
+      ...(container.args ?? []),
+      '--kubeconfig=kubeconfig',
+      `--metrics-address=${address}`,
+      `--health-address=${address}`,
+      ...flags,
     ];
     const env = {
       ...Object.fromEntries((container.env ?? []).map(({ name, value }) => [name, value])),
-      ...{ PATH: process.env['PATH'], NODE_OPTIONS: process.env['FLEET_NODE_OPTIONS'] },
+      PATH: process.env['PATH'],
+      NODE_OPTIONS: process.env['FLEET_NODE_OPTIONS'],
     };
     const log = openSync(join(folder, 'log'), 'a');
     this.#child = spawn(program, args, { cwd: folder, env, stdio: ['ignore', log, log] });

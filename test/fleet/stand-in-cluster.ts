@@ -109,8 +109,13 @@ export class StandInCluster {
     const nowMs = performance.now();
     const index = nowMs < member.copiedMs ? 0 : this.index;
     return {
-      ...{ leader, term, isLearner: member.isLearner, lastTerm: term },
-      ...{ lastIndex: index, commitIndex: index, appliedIndex: index },
+      leader,
+      term,
+      isLearner: member.isLearner,
+      lastTerm: term,
+      lastIndex: index,
+      commitIndex: index,
+      appliedIndex: index,
       role: leader === member.id ? 'leader' : 'follower',
       millisSinceLeaderHeard: nowMs - (this.#heardMs ?? nowMs),
     };

@@ -78,7 +78,9 @@ export class StandInMember {
         ms === HEARTBEAT_MS ? cluster.onHeartbeat(run) : systemClock.every(ms, run),
     };
     this.#failover = new FailoverService({
-      ...{ consensus, clock, heartbeatMs: HEARTBEAT_MS },
+      consensus,
+      clock,
+      heartbeatMs: HEARTBEAT_MS,
       random: systemRandom,
       drain: new Drain(0, systemClock, silentLog),
       currentRevision: () => store.revision,
@@ -176,20 +178,23 @@ export class StandInMember {
         this.askedMs = performance.now();
         const { leader, term, commitIndex, appliedIndex, isLearner } = cluster.statusOf(listed);
         return {
-          ...{
-            ...store,
-            dbSizeQuota: this.#quotaBytes,
-            version: servedEtcdVersion,
-            leader,
-            isLearner,
-          },
-          ...{ raftTerm: term, raftIndex: commitIndex, raftAppliedIndex: appliedIndex },
+          ...store,
+          dbSizeQuota: this.#quotaBytes,
+          version: servedEtcdVersion,
+          leader,
+          isLearner,
+          raftTerm: term,
+          raftIndex: commitIndex,
+          raftAppliedIndex: appliedIndex,
           errors: leader === 0n ? [new EtcdError('NoLeader').message] : [],
         };
       }),
       on(Cluster.MemberList, () => ({
         members: cluster.members.map(({ id, name, peerUrl, isLearner }) => ({
-          ...{ ID: id, name, isLearner, peerURLs: [peerUrl] },
+          ID: id,
+          name,
+          isLearner,
+          peerURLs: [peerUrl],
           clientURLs: name === '' ? [] : [peerUrl.replace(/2380$/, '2379')],
         })),
       })),

@@ -36,8 +36,11 @@ export class StandIns {
   learnersMax = 0;
   readonly #acceptors = new Map<string, TlsServer>();
   readonly #grpc = new Http2GrpcServer({
-    ...{ rpcs: this.#rpcs(), clock: systemClock, log: silentLog },
-    ...{ receiveBytesMax: 2 ** 21, concurrentStreamsMax: 1_000 },
+    rpcs: this.#rpcs(),
+    clock: systemClock,
+    log: silentLog,
+    receiveBytesMax: 2 ** 21,
+    concurrentStreamsMax: 1_000,
   });
   readonly #probes = createHttpServer(({ url, socket }, response) => {
     const member = this.members.get(socket.localAddress ?? '');
@@ -82,7 +85,10 @@ export class StandIns {
       cluster.stopped(listed);
     };
     return {
-      ...{ isRunning: true, restarts: 0, kill, stop: () => Promise.resolve(kill()) },
+      isRunning: true,
+      restarts: 0,
+      kill,
+      stop: () => Promise.resolve(kill()),
       get isReady() {
         return cluster.leader !== 0n && listed.isUp && !listed.isLearner;
       },
@@ -97,7 +103,11 @@ export class StandIns {
       (flag) => files[basename(flagIn(args, flag))],
     );
     const options = {
-      ...{ cert, key, ca, requestCert: ca !== undefined, ALPNProtocols: ['h2'] },
+      cert,
+      key,
+      ca,
+      requestCert: ca !== undefined,
+      ALPNProtocols: ['h2'],
       secureOptions: constants.SSL_OP_NO_TICKET,
     };
     return createTlsServer(options, (socket) => this.#grpc.accept(socket.on('error', () => {})));
@@ -111,12 +121,14 @@ export class StandIns {
     return [
       ...unary.map(
         (method): Rpc => ({
-          ...{ kind: 'unary', path: method.path },
+          kind: 'unary',
+          path: method.path,
           handle: (request, call) => this.#answer(method, request, call),
         }),
       ),
       {
-        ...{ kind: 'server-stream', path: methods.Failover.Observe.path },
+        kind: 'server-stream',
+        path: methods.Failover.Observe.path,
         open: (stream, call) => this.#calledBy(call, 'Observe').observe(stream, call),
       },
     ];

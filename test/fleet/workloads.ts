@@ -73,8 +73,11 @@ export class Workloads {
     const isSeen = before?.observedGeneration === observedGeneration;
     if (isSeen && (before?.readyReplicas ?? 0) === readyReplicas) return;
     const status = {
-      ...{ observedGeneration, updateRevision: revisionOf(set), replicas: 1 },
-      ...{ readyReplicas, availableReplicas: readyReplicas },
+      observedGeneration,
+      updateRevision: revisionOf(set),
+      replicas: 1,
+      readyReplicas,
+      availableReplicas: readyReplicas,
     };
     const { client } = this.#plane;
     this.#sets.put(
@@ -91,14 +94,19 @@ export class Workloads {
     const nodeName = await this.#nodeFor({ namespace, name: claimNameIn(spec) });
     const reference = { apiVersion: 'apps/v1', kind: 'StatefulSet', name: owner, controller: true };
     const pod = await client.create<V1Pod>(resources.pod, {
-      ...{ apiVersion: 'v1', kind: 'Pod' },
+      apiVersion: 'v1',
+      kind: 'Pod',
       metadata: {
-        ...{ ...metadata, namespace, name },
+        ...metadata,
+        namespace,
+        name,
         labels: { ...metadata?.labels, [revisionLabel]: revisionOf(set) },
         ownerReferences: [{ ...reference, uid: set.metadata?.uid ?? '' }],
       },
       spec: {
-        ...{ ...spec, hostname: name, subdomain: set.spec?.serviceName ?? '' },
+        ...spec,
+        hostname: name,
+        subdomain: set.spec?.serviceName ?? '',
         ...(nodeName && { nodeName }),
       },
     });
@@ -135,9 +143,13 @@ export class Workloads {
     const { accessModes = [], resources: { requests: capacity = {} } = {} } = claim.spec ?? {};
     const onNode = { key: 'kubernetes.io/hostname', operator: 'In', values: [node] };
     await client.apply<V1PersistentVolume>(resources.volume, {
-      ...{ apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name: volumeName } },
+      apiVersion: 'v1',
+      kind: 'PersistentVolume',
+      metadata: { name: volumeName },
       spec: {
-        ...{ accessModes, capacity, claimRef: { ...nameOf(claim), uid } },
+        accessModes,
+        capacity,
+        claimRef: { ...nameOf(claim), uid },
         local: { path: `/volumes/${volumeName}` },
         nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [onNode] }] } },
       },

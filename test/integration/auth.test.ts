@@ -275,7 +275,10 @@ async function restore(cluster: ProcessCluster, file: string): Promise<MemberPro
   });
   const initial = `restored=${restored.peerUrl}`;
   const { code, stderr } = await cluster.run('etcdutl', [
-    ...['snapshot', 'restore', file, '--name=restored'],
+    'snapshot',
+    'restore',
+    file,
+    '--name=restored',
     `--data-dir=${restored.config.dataDir}`,
     `--initial-cluster=${initial}`,
     `--initial-advertise-peer-urls=${restored.peerUrl}`,

@@ -99,10 +99,20 @@ async function startFilled(t: TestContext): Promise<{ plain: Manner; tls: Manner
   const clients = `http://127.0.0.1:${port},https://127.0.0.1:${tlsPort}`;
   const peers = `http://127.0.0.1:${peerPort}`;
   const config = configOf([
-    ...['--data-dir', dir, '--auto-tls', '--unsafe-no-fsync'],
-    ...['--listen-client-urls', clients, '--advertise-client-urls', clients],
-    ...['--listen-peer-urls', peers, '--initial-advertise-peer-urls', peers],
-    ...['--initial-cluster', `default=${peers}`],
+    '--data-dir',
+    dir,
+    '--auto-tls',
+    '--unsafe-no-fsync',
+    '--listen-client-urls',
+    clients,
+    '--advertise-client-urls',
+    clients,
+    '--listen-peer-urls',
+    peers,
+    '--initial-advertise-peer-urls',
+    peers,
+    '--initial-cluster',
+    `default=${peers}`,
   ]);
   const member = await RunningMember.start(config, silentLog);
   t.after(() => member.stop('at-once').then(() => rmSync(dir, { recursive: true })));

@@ -21,7 +21,7 @@ const lease = { namespace: 'ops', name: 'etcd-ts-operator' };
 
 test('a paused operator exits if another has taken its place', { skip }, async () => {
   const api = new FakeApiServer();
-  api.store(resources.etcdCluster, { metadata: cluster, ...{ spec: { size: 1 } } });
+  api.store(resources.etcdCluster, { metadata: cluster, spec: { size: 1 } });
   await using served = await serveApi(api);
   await using first = await startOperator(served, '--leader-elect');
   await until('the member is made', () => hasMember(api));
@@ -47,7 +47,7 @@ test('stalled watches and hanging or deleted namespaces block no cluster', {
   skip,
 }, async () => {
   const api = new FakeApiServer();
-  api.store(resources.etcdCluster, { metadata: cluster, ...{ spec: { size: 3 } } });
+  api.store(resources.etcdCluster, { metadata: cluster, spec: { size: 3 } });
   api.refuseList = (_resource, namespace) => {
     if (namespace === 'gone') throw new KubernetesError(403, 'Forbidden', 'no such namespace');
   };
@@ -70,7 +70,7 @@ test('the largest object that an API server stores does not end the operator', {
   await using served = await serveApi(api);
   await using operator = await startOperator(served);
   for (const generation of [1, 2, 3]) {
-    api.store(resources.etcdCluster, { metadata: { ...huge, generation }, ...{ spec } });
+    api.store(resources.etcdCluster, { metadata: { ...huge, generation }, spec });
     await until(
       'its status',
       () =>
@@ -79,7 +79,7 @@ test('the largest object that an API server stores does not end the operator', {
     );
     assert.doesNotMatch(operator.output, /heap/);
   }
-  api.store(resources.etcdCluster, { metadata: cluster, ...{ spec: { size: 1 } } });
+  api.store(resources.etcdCluster, { metadata: cluster, spec: { size: 1 } });
   await until('the member is made', () => hasMember(api));
   assert.equal(await operator.stop(), 0, operator.output);
 });
@@ -96,8 +96,12 @@ async function startOperator(
   const operator = new RunningCommand(
     etcdTs,
     [
-      ...['operator', `--kubeconfig=${file}`, '--default-image=example.invalid/etcd-ts:1'],
-      ...[`--metrics-address=${address}`, `--health-address=${address}`, ...flags],
+      'operator',
+      `--kubeconfig=${file}`,
+      '--default-image=example.invalid/etcd-ts:1',
+      `--metrics-address=${address}`,
+      `--health-address=${address}`,
+      ...flags,
     ],
     // The heap that a memory limit of 256 MiB gives it.
     { env: { NODE_OPTIONS: '--max-old-space-size=128 --max-semi-space-size=4' } },
@@ -119,5 +123,5 @@ function leaseOf(api: FakeApiServer): Lease | undefined {
 function release(api: FakeApiServer): void {
   const held = leaseOf(api);
   const spec = { ...held?.spec, holderIdentity: '' };
-  api.store(resources.lease, { ...held, ...{ spec } });
+  api.store(resources.lease, { ...held, spec });
 }

@@ -77,8 +77,15 @@ class World {
     const world = new World();
     const { dir, sharing, threads } = world;
     world.state = await LiveState.open({
-      ...{ ...systemMachine, limits: small, dir, log, sharing, isSynced: false },
-      ...{ leaseTtlSecondsMin: 1, quotaBytes: undefined, learnersMax: 1 },
+      ...systemMachine,
+      limits: small,
+      dir,
+      log,
+      sharing,
+      isSynced: false,
+      leaseTtlSecondsMin: 1,
+      quotaBytes: undefined,
+      learnersMax: 1,
       tokens: new SimpleTokens({ ttlMs: 1, tokensMax: 1 }),
     });
     t.after(async () => {

@@ -15,7 +15,8 @@ test('the log has the reason for each refusal, and no secret', async (t) => {
   t.after(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, 'key'), 'a key for tokens');
   const flags = [
-    ...['--bcrypt-cost=4', '--host-whitelist=127.0.0.1'],
+    '--bcrypt-cost=4',
+    '--host-whitelist=127.0.0.1',
     `--auth-token=jwt,priv-key=${join(folder, 'key')},sign-method=HS256`,
   ];
   await withCluster(t, { size: 1, flags }, async (cluster) => {

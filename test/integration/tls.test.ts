@@ -182,7 +182,10 @@ test('a client without a certificate, or with another authority’s, is refused'
     const results = [
       await cluster.run('etcdctl', [endpoint, inTime, ...anonymous, ...get]),
       await cluster.run('etcdctl', [
-        ...[endpoint, inTime, ...etcdctlTls(made.authority.file, foreign), ...get],
+        endpoint,
+        inTime,
+        ...etcdctlTls(made.authority.file, foreign),
+        ...get,
       ]),
     ];
     for (const { code } of results) assert.equal(code, 1);
@@ -219,8 +222,12 @@ test('only names that are allowed pass', { skip }, async (t) => {
     const bad = made.authority.issue('bad', 'good.example', ['bad.example']);
     const as = (files: CertificateFiles, ...flags: readonly string[]) =>
       cluster.run('etcdctl', [
-        ...[endpoint, ...flags, ...etcdctlTls(made.authority.file, files)],
-        ...['put', 'k', 'v'],
+        endpoint,
+        ...flags,
+        ...etcdctlTls(made.authority.file, files),
+        'put',
+        'k',
+        'v',
       ]);
     assert.equal((await as(good)).code, 0);
     assert.equal((await as(bad, '--command-timeout=2s')).code, 1);

@@ -50,8 +50,10 @@ export async function runJob(job: Job, around: Surroundings): Promise<JobResult>
   const [logPath, reportPath, timesPath] = [`${stem}.log`, `${stem}.jsonl`, `${stem}.times`];
   const nodeFlags = [
     compileCache,
-    ...['--test-reporter=spec', '--test-reporter-destination=stdout'],
-    ...[`--test-reporter=${reporter}`, `--test-reporter-destination=${reportPath}`],
+    '--test-reporter=spec',
+    '--test-reporter-destination=stdout',
+    `--test-reporter=${reporter}`,
+    `--test-reporter-destination=${reportPath}`,
   ];
   const words = [timesPath, job.program, ...(job.isNodeTest ? nodeFlags : []), ...job.args];
   const startMs = performance.now();

@@ -1,12 +1,31 @@
 /** The caller's variables that change what a run proves. */
 
 const counts = [
-  ...['ROUNDS', 'FAULT_ROUNDS', 'CRASH_KILLS', 'POWER_LOSS_CUTS', 'OPS', 'STEPS', 'RUNS'],
-  ...['KEYS', 'KILLS', 'DAMAGE_TRIALS', 'REPLICA_MINUTES', 'SUITE_MINUTES', 'CI_MINUTES'],
+  'ROUNDS',
+  'FAULT_ROUNDS',
+  'CRASH_KILLS',
+  'POWER_LOSS_CUTS',
+  'OPS',
+  'STEPS',
+  'RUNS',
+  'KEYS',
+  'KILLS',
+  'DAMAGE_TRIALS',
+  'REPLICA_MINUTES',
+  'SUITE_MINUTES',
+  'CI_MINUTES',
 ];
 const others = [
-  ...['SEED', 'CASES', 'SERVER', 'LAUNCHER', 'REWRITE', 'ETCD_PEERS_DIR', 'E2E_IMAGE'],
-  ...['K8S_VERSION', 'K8S_IP_FAMILY', 'K8S_DOMAIN'],
+  'SEED',
+  'CASES',
+  'SERVER',
+  'LAUNCHER',
+  'REWRITE',
+  'ETCD_PEERS_DIR',
+  'E2E_IMAGE',
+  'K8S_VERSION',
+  'K8S_IP_FAMILY',
+  'K8S_DOMAIN',
 ];
 
 /** As `NAME=value`, for the head of a run's output. */

@@ -27,8 +27,17 @@ const flips = {
 } as const satisfies Record<string, readonly [Bucket, boolean]>;
 const losses = ['a record that vanishes', 'a record that returns'] as const;
 const losingBuckets: readonly Bucket[] = [
-  ...(['history', 'history', 'index', 'index', 'index'] as const),
-  ...(['lease', 'lease_keys', 'graves', 'authUsers', 'meta', 'checksums'] as const),
+  'history',
+  'history',
+  'index',
+  'index',
+  'index',
+  'lease',
+  'lease_keys',
+  'graves',
+  'authUsers',
+  'meta',
+  'checksums',
 ];
 
 type Flip = keyof typeof flips;

@@ -33,7 +33,12 @@ async function setUp(world: World, flags: readonly string[], raftInflightBytesMa
   const indexOf = (node: Node): number => node.life?.state?.position().index ?? 0;
   const put = (at: Node, i: number) => client.call(at, KV.Put, { key: utf8Bytes(`a${i}`), value });
   return {
-    ...{ world, client, leader, near, far, put },
+    world,
+    client,
+    leader,
+    near,
+    far,
+    put,
     write: async () => {
       for (let i = 0; i < count; i += 1) await put(leader, i);
     },

@@ -66,8 +66,12 @@ test('search domains and ndots decide the order of questions', async (t) => {
   await lookup.addresses('m0.peers.db');
   await assert.rejects(lookup.addresses('m0.peers.'));
   assert.deepEqual(asked(), [
-    ...['m0.peers.db.svc.local', 'a.b.c'],
-    ...['m0.peers.db', 'm0.peers.db.db.svc.local', 'm0.peers.db.svc.local', 'm0.peers'],
+    'm0.peers.db.svc.local',
+    'a.b.c',
+    'm0.peers.db',
+    'm0.peers.db.db.svc.local',
+    'm0.peers.db.svc.local',
+    'm0.peers',
   ]);
 });
 

@@ -51,14 +51,23 @@ export type PeerCertificates = readonly [own: Certificate, ...others: Certificat
 const hasPostQuantum = !/^(?:[012]|3\.[0-4])\./.test(process.versions.openssl);
 const keyExchanges = [
   ...(hasPostQuantum ? ['X25519MLKEM768', 'SecP256r1MLKEM768', 'SecP384r1MLKEM1024'] : []),
-  ...['X25519', 'P-256', 'P-384', 'P-521'],
+  'X25519',
+  'P-256',
+  'P-384',
+  'P-521',
 ].join(':');
 const usualSuites = ['ECDHE+AESGCM', 'ECDHE+CHACHA20', 'ECDHE+AES+SHA1'];
 const handshakeSignatures = [
-  ...['rsa_pss_rsae_sha256', 'ecdsa_secp256r1_sha256', 'ed25519'],
-  ...['rsa_pss_rsae_sha384', 'rsa_pss_rsae_sha512'],
-  ...['rsa_pkcs1_sha256', 'rsa_pkcs1_sha384', 'rsa_pkcs1_sha512'],
-  ...['ecdsa_secp384r1_sha384', 'ecdsa_secp521r1_sha512'],
+  'rsa_pss_rsae_sha256',
+  'ecdsa_secp256r1_sha256',
+  'ed25519',
+  'rsa_pss_rsae_sha384',
+  'rsa_pss_rsae_sha512',
+  'rsa_pkcs1_sha256',
+  'rsa_pkcs1_sha384',
+  'rsa_pkcs1_sha512',
+  'ecdsa_secp384r1_sha384',
+  'ecdsa_secp521r1_sha512',
 ].join(':');
 const rsaBitsMax = 8192;
 

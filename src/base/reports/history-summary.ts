@@ -39,7 +39,11 @@ export function readHistories(value: unknown): readonly HistorySummary[] | undef
     if (!Number.isSafeInteger(revision)) return [];
     const site = maybeSite(one.site);
     return {
-      ...{ id, clusterID, began, revision, time },
+      id,
+      clusterID,
+      began,
+      revision,
+      time,
       ...(isGivenUp === true && { isGivenUp }),
       ...(givenUpAt !== undefined && isWord(givenUpAt) && { givenUpAt }),
       ...(isConcurrent === true && { isConcurrent }),

@@ -1,6 +1,10 @@
 /** Handles signals as a Go program does. By default Node.js would exit, or open its debugger. */
 const unheeded = [
-  ...['SIGUSR1', 'SIGUSR2', 'SIGALRM', 'SIGVTALRM', 'SIGXCPU'],
+  'SIGUSR1',
+  'SIGUSR2',
+  'SIGALRM',
+  'SIGVTALRM',
+  'SIGXCPU',
   ...(process.platform === 'linux' ? ['SIGIO', 'SIGPWR'] : []),
 ];
 

@@ -58,7 +58,10 @@ test('a certificate is for the hosts among its alternative names, never for its 
   const raw = rawCertificate(
     [[cn('subject.example')]],
     [
-      ...[dns('a.example'), dns('*.b.example'), dns('x, DNS:c.example'), dns('f*.d.example')],
+      dns('a.example'),
+      dns('*.b.example'),
+      dns('x, DNS:c.example'),
+      dns('f*.d.example'),
       { choice: 7, value: Buffer.of(10, 0, 0, 1) },
       { choice: 7, value: Buffer.from(`fd${'00'.repeat(14)}01`, 'hex') },
     ],

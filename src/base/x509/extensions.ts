@@ -34,9 +34,16 @@ export type Extensions = AltNames & {
 };
 
 const none: Extensions = {
-  ...{ dnsNames: [], addresses: [], emails: [], uris: [] },
-  ...{ maySign: true, maySignHandshakes: true, usages: [] },
-  ...{ policies: [], policyMappings: [], hasUnhandled: false },
+  dnsNames: [],
+  addresses: [],
+  emails: [],
+  uris: [],
+  maySign: true,
+  maySignHandshakes: true,
+  usages: [],
+  policies: [],
+  policyMappings: [],
+  hasUnhandled: false,
 };
 
 /** A reader sets `hasUnhandled` if it understood too little; that counts only if it is critical. */

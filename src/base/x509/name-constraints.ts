@@ -124,8 +124,10 @@ function namesProblem(names: AltNames, constraints: NameConstraints): string | u
     return check(`email address "${text}"`, (side) => side.emails, covers);
   };
   return [
-    ...[...names.addresses.map(address), ...names.dnsNames.map(dnsName)],
-    ...[...names.uris.map(uri), ...names.emails.map(email)],
+    ...names.addresses.map(address),
+    ...names.dnsNames.map(dnsName),
+    ...names.uris.map(uri),
+    ...names.emails.map(email),
   ].find((problem) => problem !== undefined);
 }
 

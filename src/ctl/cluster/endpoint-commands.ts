@@ -185,9 +185,22 @@ function jsonOf(answers: readonly Answered<object>[], name: string, type: string
 }
 
 const statusTitles: readonly string[] = [
-  ...['endpoint', 'ID', 'version', 'storage version', 'db size', 'in use'],
-  ...['percentage not in use', 'quota', 'is leader', 'is learner', 'raft term', 'raft index'],
-  ...['raft applied index', 'errors', 'downgrade target version', 'downgrade enabled'],
+  'endpoint',
+  'ID',
+  'version',
+  'storage version',
+  'db size',
+  'in use',
+  'percentage not in use',
+  'quota',
+  'is leader',
+  'is learner',
+  'raft term',
+  'raft index',
+  'raft applied index',
+  'errors',
+  'downgrade target version',
+  'downgrade enabled',
 ];
 
 function statusCells({ endpoint: name, answer }: Answered<StatusResponse>): string[] {

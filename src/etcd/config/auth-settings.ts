@@ -24,8 +24,19 @@ export type TokenSettings =
   | { readonly kind: 'none' };
 
 const signMethods: ReadonlySet<string> = new Set([
-  ...['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
-  ...['ES256', 'ES384', 'ES512', 'EdDSA', 'HS256', 'HS384', 'HS512'],
+  'RS256',
+  'RS384',
+  'RS512',
+  'PS256',
+  'PS384',
+  'PS512',
+  'ES256',
+  'ES384',
+  'ES512',
+  'EdDSA',
+  'HS256',
+  'HS384',
+  'HS512',
 ]);
 
 const knownOptions: ReadonlySet<string> = new Set(['sign-method', 'pub-key', 'priv-key', 'ttl']);

@@ -36,8 +36,10 @@ const suites: ReadonlyMap<string, string> = new Map([
 
 /** Suites that Go enables on request but Node's OpenSSL does not include. */
 const broken: ReadonlySet<string> = new Set([
-  ...['TLS_RSA_WITH_RC4_128_SHA', 'TLS_RSA_WITH_3DES_EDE_CBC_SHA'],
-  ...['TLS_ECDHE_RSA_WITH_RC4_128_SHA', 'TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA'],
+  'TLS_RSA_WITH_RC4_128_SHA',
+  'TLS_RSA_WITH_3DES_EDE_CBC_SHA',
+  'TLS_ECDHE_RSA_WITH_RC4_128_SHA',
+  'TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA',
   'TLS_ECDHE_ECDSA_WITH_RC4_128_SHA',
 ]);
 

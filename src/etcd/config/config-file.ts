@@ -163,8 +163,13 @@ function gatesProblem(text: string): string | undefined {
 }
 
 const orderOfEtcd = [
-  ...['listen-peer-urls', 'listen-client-urls', 'listen-client-http-urls'],
-  ...['initial-advertise-peer-urls', 'advertise-client-urls', 'listen-metrics-urls', 'cors'],
+  'listen-peer-urls',
+  'listen-client-urls',
+  'listen-client-http-urls',
+  'initial-advertise-peer-urls',
+  'advertise-client-urls',
+  'listen-metrics-urls',
+  'cors',
 ];
 
 function inOrderOfEtcd(given: readonly Given[]): readonly Given[] {

@@ -25,14 +25,24 @@ const missing: FileKey = { kind: 'missing' };
 
 /** String keys that Go parses into differently named fields of its configuration. */
 const textKeys: ReadonlySet<string> = new Set([
-  ...['listen-peer-urls', 'listen-client-urls', 'listen-client-http-urls'],
-  ...['initial-advertise-peer-urls', 'advertise-client-urls', 'cors', 'host-whitelist'],
-  ...['client-transport-security', 'peer-transport-security', 'feature-gates'],
+  'listen-peer-urls',
+  'listen-client-urls',
+  'listen-client-http-urls',
+  'initial-advertise-peer-urls',
+  'advertise-client-urls',
+  'cors',
+  'host-whitelist',
+  'client-transport-security',
+  'peer-transport-security',
+  'feature-gates',
 ]);
 
 /** Flags that are not top-level keys in etcd's configuration file. */
 const commandLineOnly: ReadonlySet<string> = new Set([
-  ...['socket-reuse-port', 'socket-reuse-address', 'raft-read-timeout', 'raft-write-timeout'],
+  'socket-reuse-port',
+  'socket-reuse-address',
+  'raft-read-timeout',
+  'raft-write-timeout',
   ...flagTable
     .map(({ name }) => name)
     .filter((name) => name.startsWith('discovery-') && !name.startsWith('discovery-srv')),

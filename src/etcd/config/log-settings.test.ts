@@ -19,7 +19,13 @@ test("levels are zap's and are case-insensitive", () => {
   const levelOf = (text: string) => settingsOf({ 'log-level': text }).level;
   const texts = ['', 'DEBUG', 'warning', 'error', 'dpanic', 'panic', 'fatal'];
   assert.deepEqual(texts.map(levelOf), [
-    ...['info', 'debug', 'warn', 'error', 'fatal', 'fatal', 'fatal'],
+    'info',
+    'debug',
+    'warn',
+    'error',
+    'fatal',
+    'fatal',
+    'fatal',
   ]);
   assert.equal(read({ 'log-level': 'trace' }).level, 'unrecognized level: "trace"');
 });

@@ -138,7 +138,10 @@ export function parseSetting(kind: FlagKind, text: string): Parsed<SettingValue>
 }
 
 const v2Stages: ReadonlySet<string> = new Set([
-  ...['write-only', 'write-only-skip-check', 'write-only-drop-data', 'gone'],
+  'write-only',
+  'write-only-skip-check',
+  'write-only-drop-data',
+  'gone',
 ]);
 
 /** etcd's uint32 flag reports the error of Go's number parser unchanged. */

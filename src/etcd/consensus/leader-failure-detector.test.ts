@@ -13,7 +13,12 @@ function follower(askedMs = 250) {
   const clock = new ManualClock();
   const { raft } = memberOf({ voters: [1n, 2n, 3n] });
   const watch = new LeaderFailureDetector({
-    ...{ raft, clock, log: silentLog, heartbeatMs: 100, electionTimeoutMs: 1_000, cpus: 1 },
+    raft,
+    clock,
+    log: silentLog,
+    heartbeatMs: 100,
+    electionTimeoutMs: 1_000,
+    cpus: 1,
     handIn: (input) => input(),
     stopping: new AbortController().signal,
   });

@@ -56,7 +56,11 @@ function passwordFlag(text: string): string {
 async function restored(snapshot: string, name: 'a' | 'b', ...flags: string[]) {
   const data = join(mkdtempSync(join(dir, 'member-')), 'data');
   const { code, err } = await db(
-    ...['restore', snapshot, `--data-dir=${data}`, `--name=${name}`, ...flags],
+    'restore',
+    snapshot,
+    `--data-dir=${data}`,
+    `--name=${name}`,
+    ...flags,
     '--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2',
     `--initial-advertise-peer-urls=http://127.0.0.1:${name === 'a' ? 1 : 2}`,
   );

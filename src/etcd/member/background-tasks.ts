@@ -158,7 +158,10 @@ function createComparisonMonitor(
   const { clock, disk } = environment;
   const log = parent.child('corruption');
   const common = {
-    ...{ memberId: boot.memberId, clock, log, stopping },
+    memberId: boot.memberId,
+    clock,
+    log,
+    stopping,
     requestTimeoutMs: requestTimeoutMs(config),
     members: () => replicatedLog.members(),
   };

@@ -79,7 +79,9 @@ export async function openMember(
   metrics.beforeScrape(() => sampleEndings(metrics, sharing.endings));
   const state = await openState({ config, dir, auth, log, environment }, disk, meter, sharing);
   const bootOptions = {
-    ...{ config, dir, disk },
+    config,
+    dir,
+    disk,
     dialer: security.dialer,
     clock,
     log: log.child('boot'),
@@ -94,7 +96,9 @@ export async function openMember(
     await recordForceToken(dir, config.forceNewClusterOnce);
   }
   const origin = await openOrigin({
-    ...{ dir, disk, log },
+    dir,
+    disk,
+    log,
     isJoining: config.initialClusterState === 'existing',
     isForced: config.forceNewCluster && !isForced,
     revision: state.current.store.currentRevision,

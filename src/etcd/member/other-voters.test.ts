@@ -21,7 +21,9 @@ async function ask(t: TestContext, status: number, body: string, read = { status
   });
   const urls = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];
   const voters = new OtherVoters({
-    ...{ dialer, clientPortDialer: () => dialer, clock: new ManualClock() },
+    dialer,
+    clientPortDialer: () => dialer,
+    clock: new ManualClock(),
     config: { electionTimeoutMs: 1_000 },
     consensus: { clusterId: 7n, memberId: 1n },
     members: () => [{ id: 2n, name: 'b', peerUrls: urls, clientUrls: [], isLearner: false }],

@@ -27,10 +27,13 @@ async function cluster(t: TestContext, size = 1) {
     const { name, port, peer } = places[index] ?? assert.fail();
     const configAt = (address: string) =>
       configOf([
-        ...[`--name=${name}`, `--data-dir=${dir}/${name}`, '--bcrypt-cost=4'],
+        `--name=${name}`,
+        `--data-dir=${dir}/${name}`,
+        '--bcrypt-cost=4',
         `--listen-client-urls=http://${address}:${port}`,
         `--advertise-client-urls=http://127.0.0.1:${port}`,
-        ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
+        `--listen-peer-urls=${peer}`,
+        `--initial-advertise-peer-urls=${peer}`,
         `--initial-cluster=${places.map((one) => `${one.name}=${one.peer}`).join()}`,
       ]);
     const config = configAt('127.0.0.1');

@@ -24,7 +24,8 @@ async function open(t: TestContext, hasEtcdData: boolean, flags: string) {
   mkdirSync(join(data, 'member/snap'), { recursive: true });
   if (hasEtcdData) writeFileSync(join(data, 'member/snap/db'), Buffer.alloc(4096));
   const config = configOf([
-    ...[`--data-dir=${data}`, '--listen-peer-urls=https://127.0.0.1:1'],
+    `--data-dir=${data}`,
+    '--listen-peer-urls=https://127.0.0.1:1',
     ...['listen', 'advertise'].map((what) => `--${what}-client-urls=https://127.0.0.1:2`),
     ...flags.replaceAll('@', `${folder}/`).split(' '),
   ]);

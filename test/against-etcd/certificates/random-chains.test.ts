@@ -34,7 +34,12 @@ const names = [
 const constraints = [
   ...['a.b', '.a.b', 'x.a.b', 'b', ''].map((one) => `DNS:${one}`),
   ...['10.0.0.0/255.255.0.0', '0.0.0.0/0.0.0.0', 'fd00::/ff00::'].map((one) => `IP:${one}`),
-  ...['email:a.b', 'email:.a.b', 'email:x@a.b', 'URI:a.b', 'URI:.a.b', 'dir:a'],
+  'email:a.b',
+  'email:.a.b',
+  'email:x@a.b',
+  'URI:a.b',
+  'URI:.a.b',
+  'dir:a',
 ];
 const policies = ['1.2.3', '1.2.4', '2.5.29.32.0'];
 const place = der(contextTag(6, false), Buffer.from('s://a.b'));
@@ -42,8 +47,15 @@ const first = (content: Buffer): Buffer => der(contextTag(0, true), content);
 const sundry = [
   extension('2.5.29.31', sequence(sequence(first(first(place))))),
   extension('1.3.6.1.5.5.7.1.1', sequence(sequence(derObjectId('1.3.6.1.5.5.7.48.1'), place))),
-  ...[x.keyId(1), x.issuerKeyId(1), x.keyUsage(0x84), x.keyUsage(0x80), x.keyUsage(0)],
-  ...[x.usages('client'), x.usages('server'), x.usages('mail', 'any'), x.usages()],
+  x.keyId(1),
+  x.issuerKeyId(1),
+  x.keyUsage(0x84),
+  x.keyUsage(0x80),
+  x.keyUsage(0),
+  x.usages('client'),
+  x.usages('server'),
+  x.usages('mail', 'any'),
+  x.usages(),
 ];
 
 type Theme = 'names' | 'policies' | 'sundry';
@@ -62,7 +74,8 @@ function extensionsOf(random: Random, theme: Theme, isLeaf: boolean): Buffer[] {
     return [...own, ...often(x.names(...some(names)), isLeaf ? 1 : 4), ...often(limits)];
   }
   return [
-    ...[...own, x.policies(one(policies), ...often(Buffer.of()).map(() => '1.2.5'))],
+    ...own,
+    x.policies(one(policies), ...often(Buffer.of()).map(() => '1.2.5')),
     ...often(x.mapping(one(policies), one(policies)), 3),
     ...often(x.policyConstraint(one([0, 0, 1]), random.below(3))),
     ...often(x.inhibitAnyPolicy(random.below(2)), 4),

@@ -42,7 +42,9 @@ function ask(cluster: ProcessCluster, shown: Shape['shown'], trusted: readonly M
   const [cert, key] = writePair('client', shown);
   const flags = [
     `--endpoints=https://localhost:${cluster.member(0).config.clientPort}`,
-    ...[`--cert=${cert}`, `--key=${key}`, `--cacert=${write('cacert.pem', pemOf(trusted))}`],
+    `--cert=${cert}`,
+    `--key=${key}`,
+    `--cacert=${write('cacert.pem', pemOf(trusted))}`,
   ];
   const clients = (['etcdctl', 'ctl'] as const).map(async (client) => {
     for (let ms = 500; ms < patienceMs; ms *= 2) {

@@ -68,9 +68,15 @@ const goneFromEtcd: ReadonlySet<string> = new Set(['discovery', 'discovery-proxy
 
 /** Flags whose default etcd's help leaves out or writes in another way. */
 const otherNotation: ReadonlySet<string> = new Set([
-  ...['max-concurrent-streams', 'backend-batch-interval', 'memory-mlock', 'enable-grpc-gateway'],
-  ...['bootstrap-defrag-threshold-megabytes', 'compaction-sleep-interval', 'downgrade-check-time'],
-  ...['snapshot-catchup-entries', 'corrupt-check-time'],
+  'max-concurrent-streams',
+  'backend-batch-interval',
+  'memory-mlock',
+  'enable-grpc-gateway',
+  'bootstrap-defrag-threshold-megabytes',
+  'compaction-sleep-interval',
+  'downgrade-check-time',
+  'snapshot-catchup-entries',
+  'corrupt-check-time',
 ]);
 
 /** Flags that etcd does not have; docs/reference/compatibility.md names them. */

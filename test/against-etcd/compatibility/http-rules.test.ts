@@ -76,17 +76,24 @@ test('origins and hosts that are not on the list get what etcd gives them', {
 
 test('a non-canonical path is redirected to the canonical one', { skip }, async () => {
   const paths = [
-    ...[
-      '//v3/kv/range',
-      '/v3/../version',
-      '/v3//kv/range?x=1&y',
-      '/v3',
-      '/v3?a',
-      '//',
-      '/health/.',
-    ],
-    ...['/a%2fb//c', "/x//!$'()*,;~", '/a//[b]{c}|^`', '/v3beta//kv/range', '/...//'],
-    ...['//x?', '/metrics//', '/version/', '/debug/pprof', '/v3/kv/range//', 'http://o/v3//x'],
+    '//v3/kv/range',
+    '/v3/../version',
+    '/v3//kv/range?x=1&y',
+    '/v3',
+    '/v3?a',
+    '//',
+    '/health/.',
+    '/a%2fb//c',
+    "/x//!$'()*,;~",
+    '/a//[b]{c}|^`',
+    '/v3beta//kv/range',
+    '/...//',
+    '//x?',
+    '/metrics//',
+    '/version/',
+    '/debug/pprof',
+    '/v3/kv/range//',
+    'http://o/v3//x',
   ];
   await withTwins(
     async ({ etcd, ours }) => {

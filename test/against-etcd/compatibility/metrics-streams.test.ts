@@ -64,7 +64,10 @@ function call(url: string, path: string, first: Uint8Array | undefined, [, act, 
   return new Promise<void>((resolve, reject) => {
     session.on('error', reject);
     const stream = session.request({
-      ...{ ':method': 'POST', ':path': path, 'content-type': 'application/grpc', te: 'trailers' },
+      ':method': 'POST',
+      ':path': path,
+      'content-type': 'application/grpc',
+      te: 'trailers',
       ...more,
     });
     stream.on('error', reject).on('close', resolve);

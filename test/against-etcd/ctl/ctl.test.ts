@@ -22,7 +22,11 @@ const skip = missingPeers('etcdctl', ...(kindUnderTest === 'etcd' ? (['etcd'] as
 
 /** These commands wait for a signal, or start programs that print their own output. */
 const processesOfTheirOwn: readonly string[] = [
-  ...['watch', 'lock', 'elect', 'lease keep-alive', 'make-mirror'],
+  'watch',
+  'lock',
+  'elect',
+  'lease keep-alive',
+  'make-mirror',
 ];
 
 const etcdTsCtl: Client = (options) => {

@@ -218,8 +218,15 @@ class Programs {
     const ownUrl = symbol<string>({ $: 'peer-url' });
     const ID = this.#pick([learner, learner, 4_242n, 0n]);
     const peerURLs = this.#pick([
-      ...[['http://127.0.0.1:1'], ['http://127.0.0.1:2'], [ownUrl], [], ['not a url']],
-      ...[[''], ['http://127.0.0.1'], ['http://127.0.0.1:1/path'], ['ftp://127.0.0.1:1']],
+      ['http://127.0.0.1:1'],
+      ['http://127.0.0.1:2'],
+      [ownUrl],
+      [],
+      ['not a url'],
+      [''],
+      ['http://127.0.0.1'],
+      ['http://127.0.0.1:1/path'],
+      ['ftp://127.0.0.1:1'],
       ['http://127.0.0.1:1', 'http://127.0.0.1:1'],
     ]);
     const of = '/etcdserverpb.Cluster';

@@ -20,8 +20,29 @@ const latin1 = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, '
 
 /** Includes keys with a common prefix of 1900 bytes, and keys over 2000, near the store's limit. */
 const keys: readonly Uint8Array[] = [
-  ...['a', 'b', 'c', 'd', 'e', 'ab', 'abc', 'ac', 'b\0', 'a\0', 'a\0\0', '\0', '\0\0'],
-  ...['\xff', '\xff\xff', '\xfe', 'foo/1', 'foo/2', 'foo/10', 'foo', 'fop', '\x7f', '\x80'],
+  'a',
+  'b',
+  'c',
+  'd',
+  'e',
+  'ab',
+  'abc',
+  'ac',
+  'b\0',
+  'a\0',
+  'a\0\0',
+  '\0',
+  '\0\0',
+  '\xff',
+  '\xff\xff',
+  '\xfe',
+  'foo/1',
+  'foo/2',
+  'foo/10',
+  'foo',
+  'fop',
+  '\x7f',
+  '\x80',
   `${'p'.repeat(1_950)}1`,
   `${'p'.repeat(1_950)}2`,
   `${'p'.repeat(1_950)}`,
@@ -107,10 +128,20 @@ export class KvRequests {
     const now = (plus: number): number => symbol({ $: 'now', plus });
     const compacted = (plus: number): number => symbol({ $: 'compacted', plus });
     return this.#pick([
-      ...[0, 0, 0, -1],
-      ...[now(0), now(-1), now(1), now(100)],
-      ...[compacted(0), compacted(-1), compacted(1)],
-      ...[this.#past(), this.#past(), this.#past()],
+      0,
+      0,
+      0,
+      -1,
+      now(0),
+      now(-1),
+      now(1),
+      now(100),
+      compacted(0),
+      compacted(-1),
+      compacted(1),
+      this.#past(),
+      this.#past(),
+      this.#past(),
     ]);
   }
 

@@ -132,8 +132,14 @@ const rules: readonly Rule[] = [
 
 /** Columns of `endpoint status` and `endpoint health` to which the rules above apply. */
 const statusColumns: readonly string[] = [
-  ...['VERSION', 'DB SIZE', 'IN USE', 'PERCENTAGE NOT IN USE'],
-  ...['RAFT TERM', 'RAFT INDEX', 'RAFT APPLIED INDEX', 'TOOK'],
+  'VERSION',
+  'DB SIZE',
+  'IN USE',
+  'PERCENTAGE NOT IN USE',
+  'RAFT TERM',
+  'RAFT INDEX',
+  'RAFT APPLIED INDEX',
+  'TOOK',
 ];
 
 /** The positions of those columns, for output without headings. */

@@ -34,8 +34,13 @@ const isTimed = (name: string): boolean => /WatchDelay|TinySnapshotCatchupEntrie
 const skip = !existsSync(join(built, 'sources')) && 'needs Go: run "make upstream"';
 /** The tests use fixed ports, and a failed one can leave its members running. */
 const isolated = [
-  ...['--net', '--pid', '--mount-proc', '--kill-child'],
-  ...['sh', '-c', 'ip link set lo up && "$0" "$@"'],
+  '--net',
+  '--pid',
+  '--mount-proc',
+  '--kill-child',
+  'sh',
+  '-c',
+  'ip link set lo up && "$0" "$@"',
 ];
 
 // One cluster for each core: many tests have only 10 s, which includes the start of their members.

@@ -19,7 +19,7 @@ test("the operator's page lists only clusters in watched namespaces", async (t) 
   for (const namespace of ['db', 'elsewhere']) {
     api.store(resources.etcdCluster, {
       metadata: { namespace, name: 'main' },
-      ...{ spec: { size: 3 } },
+      spec: { size: 3 },
     });
   }
   await using served = await serveApi(api);

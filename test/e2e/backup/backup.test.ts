@@ -49,7 +49,8 @@ const { namespace } = cluster;
 const volume = { pvc: { claimName: 'backups' }, prefix: 'main' };
 const s3 = (prefix: string, secret = 's3'): object => ({
   s3: { bucket: s3Bucket, endpoint: s3Endpoint },
-  ...{ prefix, secretRef: { name: secret } },
+  prefix,
+  secretRef: { name: secret },
 });
 const secured = { tls: { client: { clientCertAuth: true } }, auth: { enabled: true } };
 const streamed = s3('continuous');
@@ -306,7 +307,9 @@ step(
 
 function makeSecret(name: string, stringData: object): Promise<void> {
   return applyManifest({
-    ...{ apiVersion: 'v1', kind: 'Secret', metadata: { namespace, name } },
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: { namespace, name },
     stringData,
   });
 }

@@ -161,7 +161,9 @@ step('a member that loses its volume gets current data, not the backup', async (
 /** A pod that copies the backup with one bit flipped. */
 function damagingPod(): object {
   const securityContext = {
-    ...{ runAsNonRoot: true, runAsUser: 65_532, fsGroup: 65_532 },
+    runAsNonRoot: true,
+    runAsUser: 65_532,
+    fsGroup: 65_532,
     seccompProfile: { type: 'RuntimeDefault' },
   };
   const program = `

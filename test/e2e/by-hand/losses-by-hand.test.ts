@@ -131,8 +131,12 @@ async function start(name: string, flag: string): Promise<void> {
   const resources = { requests: { storage: '1Gi' } };
   await make('PersistentVolumeClaim', claimName, { accessModes: ['ReadWriteOnce'], resources });
   const args = [
-    ...['server', flag, `--name=${name}`, '--data-dir=/var/lib/etcd/data'],
-    ...['--listen-client-urls=http://0.0.0.0:2379', '--listen-peer-urls=http://0.0.0.0:2380'],
+    'server',
+    flag,
+    `--name=${name}`,
+    '--data-dir=/var/lib/etcd/data',
+    '--listen-client-urls=http://0.0.0.0:2379',
+    '--listen-peer-urls=http://0.0.0.0:2380',
     `--advertise-client-urls=${urlOf(name, 2379)}`,
     `--initial-advertise-peer-urls=${urlOf(name, 2380)}`,
     `--initial-cluster=${members.map((one) => `${one}=${urlOf(one, 2380)}`).join()}`,

@@ -104,10 +104,18 @@ function upgrade(namespace: string, ...values: readonly string[]): Promise<strin
   ];
   return command(
     'helm',
-    ...['upgrade', '--install', release, 'charts/etcd-operator', '--namespace', namespace],
-    ...['--wait', '--timeout', '100s'],
+    'upgrade',
+    '--install',
+    release,
+    'charts/etcd-operator',
+    '--namespace',
+    namespace,
+    '--wait',
+    '--timeout',
+    '100s',
     // Four operators and six members must fit beside kind's own pods on two cores.
-    ...['--set', 'defaultMemberRequests.cpu=25m'],
+    '--set',
+    'defaultMemberRequests.cpu=25m',
     ...[...named, ...values].flatMap((value) => ['--set', value]),
   );
 }

@@ -57,9 +57,20 @@ step(
     await makeClaim('e2e-bucket', 'unused');
     await startS3('e2e-bucket', 'unused');
     await command(
-      ...(['openssl', 'req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '365'] as const),
-      ...['-subj', '/CN=clients', '-keyout', join(folder, 'authority.key')],
-      ...['-out', join(folder, 'authority.crt')],
+      'openssl',
+      'req',
+      '-x509',
+      '-newkey',
+      'rsa:2048',
+      '-nodes',
+      '-days',
+      '365',
+      '-subj',
+      '/CN=clients',
+      '-keyout',
+      join(folder, 'authority.key'),
+      '-out',
+      join(folder, 'authority.crt'),
     );
     await build(first);
     await type((await stalled(first, 'NoBackupFound')).remedies?.[0]?.command);

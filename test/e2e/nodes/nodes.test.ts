@@ -100,7 +100,10 @@ step(
       await makeNamespace(cluster.namespace);
       await declareWriter(cluster);
       await cluster.apply({
-        ...{ size: 3, tls: {}, auth: { enabled: true }, placement: { replaceAfter: 'Never' } },
+        size: 3,
+        tls: {},
+        auth: { enabled: true },
+        placement: { replaceAfter: 'Never' },
         ...(cluster === local
           ? { storageSpec: { storageClassName } }
           : { etcdOptions: ['--heartbeat-interval=500', '--election-timeout=5000'] }),

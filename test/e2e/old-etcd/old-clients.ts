@@ -128,11 +128,9 @@ export class OldClients {
     }));
     const volumeMounts = ['keys', 'tmp'].map((name) => ({ name, mountPath: `/${name}` }));
     await applyManifest({
-      ...{
-        apiVersion: 'v1',
-        kind: 'Pod',
-        metadata: { namespace: this.#namespace, name: 'client' },
-      },
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { namespace: this.#namespace, name: 'client' },
       spec: {
         securityContext: this.#old.statefulSet.spec?.template.spec?.securityContext,
         terminationGracePeriodSeconds: 0,

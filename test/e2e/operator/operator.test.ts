@@ -224,8 +224,13 @@ async function statefulSetsOf({ namespace, name }: Cluster): Promise<readonly V1
 
 async function actingOperator(): Promise<V1Pod> {
   const lease = await kubectl(
-    ...['get', 'lease', '-n', operatorNamespace, 'etcd-operator'],
-    ...['-o', 'jsonpath={.spec.holderIdentity}'],
+    'get',
+    'lease',
+    '-n',
+    operatorNamespace,
+    'etcd-operator',
+    '-o',
+    'jsonpath={.spec.holderIdentity}',
   );
   const pods = JSON.parse(await kubectl('get', 'pods', '-n', operatorNamespace, '-o', 'json')) as {
     items: V1Pod[];

@@ -19,8 +19,11 @@ step('a member gets the overhead of its RuntimeClass, and the options of dnsConf
   await installOperator();
   await makeNamespace(namespace);
   await applyManifest({
-    ...{ apiVersion: 'node.k8s.io/v1', kind: 'RuntimeClass', metadata: { name: namespace } },
-    ...{ handler: 'runc', overhead: { podFixed: { memory: '7Mi' } } },
+    apiVersion: 'node.k8s.io/v1',
+    kind: 'RuntimeClass',
+    metadata: { name: namespace },
+    handler: 'runc',
+    overhead: { podFixed: { memory: '7Mi' } },
   });
   const spec = {
     runtimeClassName: namespace,

@@ -26,10 +26,16 @@ before(async () => {
   for (const name of ['first', 'second']) {
     await issue(
       name,
-      ...['-CA', join(folder, 'ca.crt'), '-CAkey', join(folder, 'ca.key')],
-      ...['-addext', 'basicConstraints=CA:FALSE'],
-      ...['-addext', 'extendedKeyUsage=serverAuth,clientAuth'],
-      ...['-addext', `subjectAltName=DNS:${service},DNS:*.main-peer.${namespace}.svc`],
+      '-CA',
+      join(folder, 'ca.crt'),
+      '-CAkey',
+      join(folder, 'ca.key'),
+      '-addext',
+      'basicConstraints=CA:FALSE',
+      '-addext',
+      'extendedKeyUsage=serverAuth,clientAuth',
+      '-addext',
+      `subjectAltName=DNS:${service},DNS:*.main-peer.${namespace}.svc`,
     );
   }
 });
@@ -105,8 +111,16 @@ async function assertServes(certificate: string): Promise<void> {
   for (const { status } of await cluster.pods()) {
     const answer = await command(
       'curl',
-      ...['-v', '--stderr', '-', '--max-time', '10', '--cacert', join(folder, 'ca.crt')],
-      ...['--resolve', `${service}:2379:${status?.podIP}`, `https://${service}:2379/health`],
+      '-v',
+      '--stderr',
+      '-',
+      '--max-time',
+      '10',
+      '--cacert',
+      join(folder, 'ca.crt'),
+      '--resolve',
+      `${service}:2379:${status?.podIP}`,
+      `https://${service}:2379/health`,
     );
     assert.ok(answer.includes(`subject: CN=${certificate}`), answer);
     assert.match(answer, /"health":"true"/);

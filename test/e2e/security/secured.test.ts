@@ -74,8 +74,16 @@ step('the client port answers only a client with a certificate', async () => {
   const [pod] = await cluster.pods();
   const ask = (...words: readonly string[]): Promise<string> =>
     command(
-      ...['curl', '-sS', '--max-time', '10', '--cacert', at('ca.crt'), ...words],
-      ...['--resolve', `${service}:${pod?.status?.podIP}`, `${endpoints.client}/health`],
+      'curl',
+      '-sS',
+      '--max-time',
+      '10',
+      '--cacert',
+      at('ca.crt'),
+      ...words,
+      '--resolve',
+      `${service}:${pod?.status?.podIP}`,
+      `${endpoints.client}/health`,
     );
   assert.match(await ask('--cert', at('tls.crt'), '--key', at('tls.key')), /"health":"true"/);
   // curl's codes for a connection that ends after its handshake: HTTP/2, cut, empty, send, receive.

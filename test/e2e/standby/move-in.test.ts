@@ -35,8 +35,10 @@ const folder = mkdtempSync(join(tmpdir(), 'move-in-'));
 const [host, port] = [await ownAddress(), await freePort()];
 const url = `https://${host}:${port}`;
 const source = {
-  ...{ endpoints: [url], user: 'admin' },
-  ...{ clientSecretRef: { name: 'source-tls' }, rootPasswordSecretRef: { name: 'source-login' } },
+  endpoints: [url],
+  user: 'admin',
+  clientSecretRef: { name: 'source-tls' },
+  rootPasswordSecretRef: { name: 'source-login' },
 };
 const spec = { ...patientMembers, networkPolicy, auth: { enabled: true }, replica: { source } };
 /** The limit for naming a mistake. */
@@ -55,16 +57,34 @@ step(
     await makeClosedNamespace(cluster);
     for (const name of ['etcd', 'other'])
       await command(
-        ...(['openssl', 'req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '2'] as const),
-        ...['-subj', `/CN=${name}`, '-addext', `subjectAltName=IP:${host}`],
-        ...['-keyout', join(folder, `${name}.key`), '-out', join(folder, `${name}.crt`)],
+        'openssl',
+        'req',
+        '-x509',
+        '-newkey',
+        'rsa:2048',
+        '-nodes',
+        '-days',
+        '2',
+        '-subj',
+        `/CN=${name}`,
+        '-addext',
+        `subjectAltName=IP:${host}`,
+        '-keyout',
+        join(folder, `${name}.key`),
+        '-out',
+        join(folder, `${name}.crt`),
       );
     const peer = `http://127.0.0.1:${await freePort()}`;
     etcd = new RunningCommand(peerProgram('etcd'), [
-      ...[`--data-dir=${folder}/data`, `--listen-client-urls=${url}`, '--bcrypt-cost=4'],
-      ...[`--advertise-client-urls=${url}`, `--listen-peer-urls=${peer}`],
-      ...[`--initial-advertise-peer-urls=${peer}`, `--initial-cluster=default=${peer}`],
-      ...[`--cert-file=${folder}/etcd.crt`, `--key-file=${folder}/etcd.key`],
+      `--data-dir=${folder}/data`,
+      `--listen-client-urls=${url}`,
+      '--bcrypt-cost=4',
+      `--advertise-client-urls=${url}`,
+      `--listen-peer-urls=${peer}`,
+      `--initial-advertise-peer-urls=${peer}`,
+      `--initial-cluster=default=${peer}`,
+      `--cert-file=${folder}/etcd.crt`,
+      `--key-file=${folder}/etcd.key`,
     ]);
     await until('etcd serves', () => etcdctl('put', 'first', '1'));
     for (let key = 0; key < 60; key += 1)

@@ -5,7 +5,9 @@ import { applyManifest, command, kubectl, makeNamespace } from '../kubernetes.ts
 import { longPatienceMs, type TestedCluster } from '../tested-cluster.ts';
 
 export const nodeAddress = await kubectl(
-  ...['get', 'nodes', '-o=jsonpath={.items[0].status.addresses[0].address}'],
+  'get',
+  'nodes',
+  '-o=jsonpath={.items[0].status.addresses[0].address}',
 );
 
 /** The test's own clients come from outside Kubernetes. */

@@ -39,11 +39,15 @@ class Site extends TestedCluster {
 
   get spec() {
     const client = {
-      ...{ clientCertAuth: true, extraNames: [nodeAddress, '127.0.0.1'] },
+      clientCertAuth: true,
+      extraNames: [nodeAddress, '127.0.0.1'],
       auto: { authoritySecret: 'client-authority' },
     };
     return {
-      ...{ size: 3, ...patientMembers, networkPolicy, auth: { enabled: true } },
+      size: 3,
+      ...patientMembers,
+      networkPolicy,
+      auth: { enabled: true },
       service: { type: 'NodePort', nodePort: this.port },
       tls: { peer: {}, client },
     };
@@ -68,9 +72,20 @@ step(
   async () => {
     await installOperator();
     await command(
-      ...(['openssl', 'req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '365'] as const),
-      ...['-subj', '/CN=clients', '-keyout', join(folder, 'authority.key')],
-      ...['-out', join(folder, 'authority.crt')],
+      'openssl',
+      'req',
+      '-x509',
+      '-newkey',
+      'rsa:2048',
+      '-nodes',
+      '-days',
+      '365',
+      '-subj',
+      '/CN=clients',
+      '-keyout',
+      join(folder, 'authority.key'),
+      '-out',
+      join(folder, 'authority.crt'),
     );
     await prepare(first);
     await first.apply(first.spec);

@@ -292,7 +292,9 @@ function expellingJob({
   };
   const containers = [{ name, image, env, securityContext, args: ['expel'] }];
   return {
-    ...{ apiVersion: 'batch/v1', kind: 'Job', metadata: { name: 'old-pre-upgrade', annotations } },
+    apiVersion: 'batch/v1',
+    kind: 'Job',
+    metadata: { name: 'old-pre-upgrade', annotations },
     spec: {
       template: {
         spec: { ...statefulSet.spec?.template.spec, containers, restartPolicy: 'Never' },

@@ -19,7 +19,9 @@ const additions = {
   volumes: [{ name: 'agent', emptyDir: {} }],
   sidecars: [
     {
-      ...{ name: 'agent', image, resources },
+      name: 'agent',
+      image,
+      resources,
       command: ['sh', '-c', 'trap exit TERM; sleep 3600 & wait'],
       volumeMounts: [{ name: 'agent', mountPath: '/agent' }],
       securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },

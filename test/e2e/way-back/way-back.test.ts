@@ -42,7 +42,9 @@ step('a backup waits for its public key, and is encrypted under its own account'
   await cluster.settled(3);
   await cluster.askOne((client) => client.put('precious', 'saved'), cluster.rootClient);
   await cluster.declare('EtcdBackup', 'good', {
-    ...{ destination, serviceAccountName: 'saver', resources: size },
+    destination,
+    serviceAccountName: 'saver',
+    resources: size,
     podMetadata: { labels: { team: 'backup' } },
     encryption: { recipientsSecretRef: { name: 'keys' } },
   });

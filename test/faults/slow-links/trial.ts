@@ -166,13 +166,14 @@ function writeData(at: Node, clients: number): Promise<void> {
 async function put(at: Node, clients: number, count: number, bytes: number): Promise<void> {
   const [program = '', ...args] = [
     ...(at === far ? link.atFarEnd : []),
-    ...[peerProgram('benchmark'), `--endpoints=${at.url}`, `--clients=${clients}`, 'put'],
-    ...[
-      `--total=${count}`,
-      `--val-size=${bytes}`,
-      `--key-space-size=${count}`,
-      '--sequential-keys',
-    ],
+    peerProgram('benchmark'),
+    `--endpoints=${at.url}`,
+    `--clients=${clients}`,
+    'put',
+    `--total=${count}`,
+    `--val-size=${bytes}`,
+    `--key-space-size=${count}`,
+    '--sequential-keys',
   ];
   await promisify(execFile)(program, args);
 }

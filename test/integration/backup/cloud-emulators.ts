@@ -88,7 +88,8 @@ export const azure: Emulator = {
     return { port, keys: { AZURE_STORAGE_KEY: accountKey }, wrongKeys };
   },
   flags: (origin) => ({
-    ...{ 'azure-account': account, 'azure-endpoint': `${origin}/${account}` },
+    'azure-account': account,
+    'azure-endpoint': `${origin}/${account}`,
     'azure-cacert': caFile,
   }),
   isFinal: ({ method, url }) => method === 'PUT' && !url.includes('blockid='),

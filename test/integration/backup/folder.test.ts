@@ -32,8 +32,13 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
     const place = `${world.folder}/backups/main/`;
     const root = ['--user=root:secret', ...patience];
     const saved = await world.run(
-      ...(['etcd-ts', 'backup', 'save', `--endpoints=${member.endpoint}`] as const),
-      ...[...root, place, '--verify'],
+      'etcd-ts',
+      'backup',
+      'save',
+      `--endpoints=${member.endpoint}`,
+      ...root,
+      place,
+      '--verify',
     );
     assert.match(saved, /^saved .*\.snapshot: revision \d+, \d+ keys, .* from m\nverified .*\n$/);
     const facts = await world.facts(member);

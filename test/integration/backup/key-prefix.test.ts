@@ -154,8 +154,10 @@ test('a move leaves the destination to its source, and members agree on a prefix
   const member = (dir: string, name: string, ...flags: readonly string[]) =>
     restore(
       dir,
-      ...[`--name=${name}`, `--initial-advertise-peer-urls=${urlOf(name)}`],
-      ...[`--initial-cluster=x=${urlOf('x')},y=${urlOf('y')}`, ...flags],
+      `--name=${name}`,
+      `--initial-advertise-peer-urls=${urlOf(name)}`,
+      `--initial-cluster=x=${urlOf('x')},y=${urlOf('y')}`,
+      ...flags,
     );
   const first = await member('x', 'x', prefix);
   assert.match(first.stderr, /etcd-ts backup restore \S+snapshot .*--key-prefix=\/a\/$/m);

@@ -40,7 +40,12 @@ export async function rewindWorld(
   const entries = async (prefix: string) =>
     (await client.range({ key: bytes(prefix), rangeEnd: prefixEnd(bytes(prefix)) })).kvs;
   return {
-    ...{ world, member, client, to, backup, entries },
+    world,
+    member,
+    client,
+    to,
+    backup,
+    entries,
     rewind: (...args: readonly string[]) => backup('rewind', '--quiet-period=0s', ...args),
     keys: async (prefix = '/a/') =>
       Object.fromEntries((await entries(prefix)).map((kv) => [text(kv.key), text(kv.value)])),

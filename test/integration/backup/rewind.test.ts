@@ -36,17 +36,28 @@ async function rewindWith(
   { print = () => {}, ...own }: Partial<Rewind> & { readonly print?: (line: string) => void },
 ): Promise<void> {
   const connection = new Connection({
-    ...{ endpoints: [member.endpoint], tls: undefined, login: undefined, token: undefined },
-    ...{ dialTimeoutMs: 30_000, keepAliveMs: 60_000, keepAliveTimeoutMs: 60_000 },
-    ...{ sendBytesMax: 2 ** 21, receiveBytesMax: -1 },
+    endpoints: [member.endpoint],
+    tls: undefined,
+    login: undefined,
+    token: undefined,
+    dialTimeoutMs: 30_000,
+    keepAliveMs: 60_000,
+    keepAliveTimeoutMs: 60_000,
+    sendBytesMax: 2 ** 21,
+    receiveBytesMax: -1,
   });
   t.after(() => connection.close());
   const [encryption, prefix] = [encryptionWith([], []), Buffer.from('/a/')];
   const work = { encryption, stop: t.signal, progress: noProgress, print, say: () => {} };
   await rewindPrefix(work, {
-    ...{ connection, prefix, old: stateAtRevision(work, connection, prefix, revision) },
-    ...{ undoPath: world.path('undo'), quietMs: 0 },
-    ...{ confirm: () => Promise.resolve(true), undoCommand: '', ...own },
+    connection,
+    prefix,
+    old: stateAtRevision(work, connection, prefix, revision),
+    undoPath: world.path('undo'),
+    quietMs: 0,
+    confirm: () => Promise.resolve(true),
+    undoCommand: '',
+    ...own,
   });
 }
 
@@ -69,8 +80,13 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
     await write({ '/a/lock': '' }, await grant(client, 600));
     await write({ ...manyKeys('/a/', 200, undefined), ...manyKeys('/a/new', 200, '') });
     for (const line of [
-      ...['user add root:secret', 'user grant-role root root', 'user add a:word', 'role add a'],
-      ...['role grant-permission a readwrite /a/ --prefix', 'user grant-role a a', 'auth enable'],
+      'user add root:secret',
+      'user grant-role root root',
+      'user add a:word',
+      'role add a',
+      'role grant-permission a readwrite /a/ --prefix',
+      'user grant-role a a',
+      'auth enable',
     ])
       await world.etcdctl(member, ...line.split(' '));
     await client.login('root', 'secret');

@@ -22,10 +22,14 @@ async function prepare(t: TestContext) {
   const initialCluster = `a=${a.peerUrl},b=${b.peerUrl}`;
   const restore = ({ config, peerUrl }: MemberProcess, ...what: readonly string[]) =>
     world.try(
-      ...(['etcd-ts', 'backup', 'restore'] as const),
+      'etcd-ts',
+      'backup',
+      'restore',
       ...what,
-      ...[`--data-dir=${config.dataDir}`, `--name=${config.name}`],
-      ...[`--initial-cluster=${initialCluster}`, `--initial-advertise-peer-urls=${peerUrl}`],
+      `--data-dir=${config.dataDir}`,
+      `--name=${config.name}`,
+      `--initial-cluster=${initialCluster}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
     );
   const start = (...members: readonly MemberProcess[]) => {
     for (const member of members) member.start(initialCluster, 'new');

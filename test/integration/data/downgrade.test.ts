@@ -168,8 +168,13 @@ async function startOlder(cluster: ProcessCluster): Promise<string> {
   });
   const initial = `older=${older.peerUrl}`;
   const restored = await cluster.run('etcdutl', [
-    ...['snapshot', 'restore', file, '--name=older', `--data-dir=${dataDir}`],
-    ...[`--initial-cluster=${initial}`, `--initial-advertise-peer-urls=${older.peerUrl}`],
+    'snapshot',
+    'restore',
+    file,
+    '--name=older',
+    `--data-dir=${dataDir}`,
+    `--initial-cluster=${initial}`,
+    `--initial-advertise-peer-urls=${older.peerUrl}`,
   ]);
   assert.equal(restored.code, 0, restored.stderr);
   older.start(initial, 'new');

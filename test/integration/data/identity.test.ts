@@ -158,12 +158,14 @@ async function restore(
   token = 'etcd-cluster',
 ): Promise<void> {
   const flags = [
-    ...[snapshot, `--name=${name}`, `--data-dir=${dataDir}`],
-    ...['--bump-revision=1000', '--mark-compacted', `--initial-cluster-token=${token}`],
-    ...[
-      `--initial-cluster=${cluster.initialCluster()}`,
-      `--initial-advertise-peer-urls=${peerUrl}`,
-    ],
+    snapshot,
+    `--name=${name}`,
+    `--data-dir=${dataDir}`,
+    '--bump-revision=1000',
+    '--mark-compacted',
+    `--initial-cluster-token=${token}`,
+    `--initial-cluster=${cluster.initialCluster()}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
   ];
   if (tool === 'etcdutl') {
     const restored = await cluster.run('etcdutl', ['snapshot', 'restore', ...flags]);

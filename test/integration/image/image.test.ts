@@ -33,8 +33,12 @@ async function serves(what: Omit<Run, 'network'>): Promise<void> {
 
 const milvus = {
   command: [
-    ...['etcd', '-advertise-client-urls=http://127.0.0.1:2379'],
-    ...['-listen-client-urls', 'http://0.0.0.0:2379', '--data-dir', '/etcd'],
+    'etcd',
+    '-advertise-client-urls=http://127.0.0.1:2379',
+    '-listen-client-urls',
+    'http://0.0.0.0:2379',
+    '--data-dir',
+    '/etcd',
   ],
   env: {
     ETCD_AUTO_COMPACTION_MODE: 'revision',

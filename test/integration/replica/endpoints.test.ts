@@ -29,7 +29,10 @@ const without = { link: why, tls: why, users: why, leases: why };
 async function startProxy(t: TestContext, source: Site, advertises = true): Promise<string> {
   const address = `127.0.0.1:${await freePort()}`;
   const proxy = new RunningCommand(peerProgram('etcd'), [
-    ...['grpc-proxy', 'start', `--endpoints=${source.urls}`, `--listen-addr=${address}`],
+    'grpc-proxy',
+    'start',
+    `--endpoints=${source.urls}`,
+    `--listen-addr=${address}`,
     `--advertise-client-url=${advertises ? address : ''}`,
     `--data-dir=${join(source.cluster.folder, `proxy-${address}`)}`,
   ]);

@@ -21,10 +21,22 @@ const { Auth, Cluster, Data, KV, Lease, Maintenance, Watch } = methods;
 
 /** Alarm can also write, so `isReading` looks at its request. */
 const readingMethods = [
-  ...[Auth.Authenticate, Auth.AuthStatus, Auth.UserList, Auth.UserGet, Auth.RoleList, Auth.RoleGet],
-  ...[Cluster.MemberList, Data.Origin, Data.Access, KV.Range],
-  ...[Lease.LeaseLeases, Lease.LeaseTimeToLive],
-  ...[Maintenance.Status, Maintenance.HashKV, Maintenance.Snapshot, Watch.Watch],
+  Auth.Authenticate,
+  Auth.AuthStatus,
+  Auth.UserList,
+  Auth.UserGet,
+  Auth.RoleList,
+  Auth.RoleGet,
+  Cluster.MemberList,
+  Data.Origin,
+  Data.Access,
+  KV.Range,
+  Lease.LeaseLeases,
+  Lease.LeaseTimeToLive,
+  Maintenance.Status,
+  Maintenance.HashKV,
+  Maintenance.Snapshot,
+  Watch.Watch,
 ];
 const alarmActions = { get: 0, activate: 1 };
 const noSpace = 1;

@@ -316,8 +316,13 @@ export async function startReplica(
   const replica = new Site(t, cluster, { tls, link, hasUsers: source.hasUsers });
   const [name, dataDir, clientPort] = ['seeded', join(cluster.folder, 'seeded'), await freePort()];
   const first = new MemberProcess({
-    ...{ kind: 'etcd-ts', name, dataDir, logPath: `${dataDir}.log` },
-    ...{ clientPort, advertisedPort: await advertise?.(clientPort), peerPort: await freePort() },
+    kind: 'etcd-ts',
+    name,
+    dataDir,
+    logPath: `${dataDir}.log`,
+    clientPort,
+    advertisedPort: await advertise?.(clientPort),
+    peerPort: await freePort(),
     flags: [...flags, ...tlsFlags(tls)],
     isSecured: tls !== undefined,
   });

@@ -40,7 +40,9 @@ async function reads(
   const read = async (): Promise<true> => {
     const { code, stderr } = await site.cluster.run('etcdctl', [
       ...flags,
-      ...['get', '--consistency=s', key],
+      'get',
+      '--consistency=s',
+      key,
     ]);
     assert.match(code === 0 ? 'allowed' : stderr, outcome);
     return true;

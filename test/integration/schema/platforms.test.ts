@@ -85,7 +85,7 @@ async function makeNamespace(name: string, labels = {}): Promise<void> {
 /** No controller counts the usage either, which admission needs to know. */
 async function makeQuota(namespace: string, hard: Readonly<Record<string, string>>): Promise<void> {
   const metadata = { namespace, name: 'team' };
-  await admin.create(resources.resourceQuota, { metadata, ...{ spec: { hard } } });
+  await admin.create(resources.resourceQuota, { metadata, spec: { hard } });
   const used = Object.fromEntries(Object.keys(hard).map((name) => [name, '0']));
   await admin.mergePatch(resources.resourceQuota, metadata, { status: { hard, used } }, 'status');
 }
@@ -217,7 +217,9 @@ test("kustomize's namePrefix keeps the references of the production example", (t
   cpSync(join(repositoryRoot, 'kustomize'), join(folder, 'etcd-ts'), { recursive: true });
   writeFileSync(join(folder, 'production.yaml'), production);
   const kustomization = {
-    ...{ namePrefix: 'eu-', resources: ['production.yaml'], components: ['etcd-ts'] },
+    namePrefix: 'eu-',
+    resources: ['production.yaml'],
+    components: ['etcd-ts'],
     // The other Secret is made by hand, so its name stays.
     secretGenerator: [{ name: 'backup-store', literals: ['AWS_ACCESS_KEY_ID=id'] }],
   };

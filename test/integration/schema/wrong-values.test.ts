@@ -14,21 +14,23 @@ import { pathsOf, replaced, samples } from '../../support/operator/sample-specs.
 import { until } from '../../support/until.ts';
 
 const wrongValues: readonly unknown[] = [
-  ...[
-    undefined,
-    null,
-    '',
-    'two words',
-    '../up',
-    'x'.repeat(5_000),
-    0,
-    -1,
-    1.5,
-    2 ** 40,
-    true,
-    false,
-  ],
-  ...[[], ['two words'], [{}], {}, { unknown: 'field' }],
+  undefined,
+  null,
+  '',
+  'two words',
+  '../up',
+  'x'.repeat(5_000),
+  0,
+  -1,
+  1.5,
+  2 ** 40,
+  true,
+  false,
+  [],
+  ['two words'],
+  [{}],
+  {},
+  { unknown: 'field' },
 ];
 
 type Difference = readonly [why: string, path: RegExp, applies: (value: unknown) => boolean];

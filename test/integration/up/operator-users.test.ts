@@ -56,12 +56,12 @@ class Bench implements AsyncDisposable {
       return found;
     });
     const flags = [
-      ...['--name=main-0', `--data-dir=${join(this.#folder, 'data')}`],
-      ...[`--listen-client-urls=${this.#clientUrl}`, `--advertise-client-urls=${this.#clientUrl}`],
-      ...[
-        `--listen-peer-urls=http://127.0.0.1:${peerPort}`,
-        `--initial-advertise-peer-urls=${peerUrl}`,
-      ],
+      '--name=main-0',
+      `--data-dir=${join(this.#folder, 'data')}`,
+      `--listen-client-urls=${this.#clientUrl}`,
+      `--advertise-client-urls=${this.#clientUrl}`,
+      `--listen-peer-urls=http://127.0.0.1:${peerPort}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
       `--initial-cluster=main-0=${peerUrl}`,
     ];
     this.#member =
@@ -78,18 +78,18 @@ class Bench implements AsyncDisposable {
     const spec = { tls: { client: { enabled: false } }, ...given };
     const before = this.#get(resources.etcdCluster, cluster) ?? {};
     const metadata = { ...cluster, generation };
-    this.api.store(resources.etcdCluster, { ...before, metadata, ...{ spec } });
+    this.api.store(resources.etcdCluster, { ...before, metadata, spec });
   }
 
   declare(resource: Resource, name: string, spec: object, more: object = {}): void {
     const before = this.#get(resource, { ...cluster, name });
     const metadata = { ...before?.metadata, namespace: 'db', name, generation: 1, ...more };
-    this.api.store(resource, { ...before, metadata, ...{ spec: { clusterRef: 'main', ...spec } } });
+    this.api.store(resource, { ...before, metadata, spec: { clusterRef: 'main', ...spec } });
   }
 
   giveSecret(name: string, password: string): void {
     const data = { password: Buffer.from(password).toString('base64') };
-    this.api.store(resources.secret, { metadata: { namespace: 'db', name }, ...{ data } });
+    this.api.store(resources.secret, { metadata: { namespace: 'db', name }, data });
   }
 
   passwordIn(name: string): string {

@@ -223,7 +223,8 @@ test(
     writeFileSync(rootPasswordFile, 'root-secret\n');
     const source = { ...sourceOf(site), clientFolder, rootPasswordFile };
     const standby = await Standby.start(t, 1, {
-      ...{ replica: { source }, auth: { enabled: true } },
+      replica: { source },
+      auth: { enabled: true },
       tls: { peer: {}, client: { clientCertAuth: true } },
     });
     await standby.says('UsersUnchanged');

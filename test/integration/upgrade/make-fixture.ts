@@ -144,7 +144,9 @@ async function storeResources(world: DbWorld): Promise<void> {
 
 function manifests() {
   const own = (kind: string, name: string, spec: object) => ({
-    ...{ apiVersion, kind, metadata: named(name) },
+    apiVersion,
+    kind,
+    metadata: named(name),
     spec: kind === 'EtcdCluster' ? { size: 1, ...spec } : { clusterRef: 'main', ...spec },
   });
   if (isFirst) return [own('EtcdCluster', 'main', {})];

@@ -46,8 +46,11 @@ export class OneNode implements AsyncDisposable {
     const [file, own] = [this.#world.path('kubeconfig'), `127.0.0.1:${await freePort()}`];
     writeFileSync(file, kubeconfig);
     this.#operator = new RunningCommand(this.#program, [
-      ...['operator', `--kubeconfig=${file}`, `--default-image=${imageOf(version)}`],
-      ...[`--metrics-address=${own}`, `--health-address=${own}`],
+      'operator',
+      `--kubeconfig=${file}`,
+      `--default-image=${imageOf(version)}`,
+      `--metrics-address=${own}`,
+      `--health-address=${own}`,
     ]);
   }
 
@@ -99,7 +102,9 @@ export class OneNode implements AsyncDisposable {
     if (pod.status?.containerStatuses?.[0]?.ready === ready) return;
     const state = { running: { startedAt: new Date().toISOString() } };
     const status = {
-      ...{ phase: 'Running', podIP: address, podIPs: [{ ip: address }] },
+      phase: 'Running',
+      podIP: address,
+      podIPs: [{ ip: address }],
       conditions: [{ type: 'Ready', status: ready ? 'True' : 'False' }],
       containerStatuses: [{ name: 'etcd', image: '', imageID: '', restartCount: 0, ready, state }],
     };
@@ -117,15 +122,22 @@ export class OneNode implements AsyncDisposable {
     const { metadata, spec = { containers: [] } } = set.spec?.template ?? {};
     const owner = { apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'main-0', controller: true };
     const pod = await api.create<V1Pod>(resources.pod, {
-      ...{ apiVersion: 'v1', kind: 'Pod', spec },
+      apiVersion: 'v1',
+      kind: 'Pod',
+      spec,
       metadata: {
-        ...{ ...metadata, ...podName, labels: { ...metadata?.labels, [revisionLabel]: revision } },
+        ...metadata,
+        ...podName,
+        labels: { ...metadata?.labels, [revisionLabel]: revision },
         ownerReferences: [{ ...owner, uid: set.metadata?.uid ?? '' }],
       },
     });
     const start = {
-      ...{ pod: { ...pod, spec: { ...spec, nodeName: 'node' } }, address, ...commandOf(pod) },
-      ...{ secret: (name: string) => this.#secret(name), onChange: () => {} },
+      pod: { ...pod, spec: { ...spec, nodeName: 'node' } },
+      address,
+      ...commandOf(pod),
+      secret: (name: string) => this.#secret(name),
+      onChange: () => {},
     };
     this.#member = await RealMember.start(start, join(this.#world.folder, 'pods'), this.#program);
   }

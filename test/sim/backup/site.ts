@@ -76,7 +76,9 @@ export class Site {
     members.all = Array.from({ length: size }, (_, at) => ({
       id: BigInt(at + 1),
       origin: plan.isGo ? undefined : { ...origin, kind: about.began, id: `${number}-${at}` },
-      ...{ isUp: true, stale: undefined, life: 0 },
+      isUp: true,
+      stale: undefined,
+      life: 0,
     }));
     lines.push(members.line);
     world.tell('site', `line ${number} is ${about.began}`, { revision: data.revision });
@@ -108,9 +110,15 @@ export class Site {
       if (line.includes(' differs from that of ')) world.violate(`${who} doubts a sound member`);
     };
     const work: Work = {
-      ...{ store: this.place.storeFor(caller), encryption: keys(world, recipients, isReader) },
-      ...{ scratch: memoryScratch(), clock: { ...process.clock }, machine: who },
-      ...{ stop: stop.signal, progress: noProgress, say, print: say },
+      store: this.place.storeFor(caller),
+      encryption: keys(world, recipients, isReader),
+      scratch: memoryScratch(),
+      clock: { ...process.clock },
+      machine: who,
+      stop: stop.signal,
+      progress: noProgress,
+      say,
+      print: say,
     };
     const source = { session: sessionFor(world, this.members, caller), answerMs: 5_000 };
     return Object.assign(caller, { work, source, stop: () => stop.abort(new Error('stopped')) });
@@ -156,7 +164,10 @@ export class Site {
           const [, compacted] = file.last('meta') ?? [];
           const compactRevision = compacted ? parseEtcdRevisionKey(compacted).main : -1;
           data = {
-            ...{ entries, revision: source.latest, index: 0, users },
+            entries,
+            revision: source.latest,
+            index: 0,
+            users,
             leases: new Map(granted.map(({ ID, TTL }) => [ID, TTL])),
             compactRevision: bump > 0 ? source.latest : compactRevision,
           };

@@ -136,7 +136,9 @@ function unchanged(world: World): Outcome {
     members: Object.fromEntries(world.members.map(({ name }) => [name, []])),
     volumes: Object.fromEntries(claims.map(({ name }) => [`data-${name}`, 'use'])),
     voterCount: world.members.length,
-    ...{ writes: 'continue', losesData: false, isRefused: false },
+    writes: 'continue',
+    losesData: false,
+    isRefused: false,
   };
 }
 

@@ -42,8 +42,11 @@ import { formatOf, releaseOf } from './updates.ts';
  * reports but no stream. A `closed port` is a peer port that the operator cannot reach.
  */
 export const loginKinds = [
-  ...(['password', 'no voters', 'certificate'] as const),
-  ...(['password, closed port', 'no voters, closed port'] as const),
+  'password',
+  'no voters',
+  'certificate',
+  'password, closed port',
+  'no voters, closed port',
 ] as const;
 
 export type Reach = {
@@ -128,13 +131,13 @@ export class WorldMembers implements Members {
       const holds = isLed && this.#world.hasQuorum && told?.leader === leader && told.term === term;
       const lastIndex = holds ? told.lastIndex : volume.index;
       const last = {
-        ...{
-          memberId,
-          leader: isLed ? leader : 0n,
-          term,
-          storageWarnings: [],
-        },
-        ...{ lastTerm: volume.term, lastIndex, receivedMs: nowMs },
+        memberId,
+        leader: isLed ? leader : 0n,
+        term,
+        storageWarnings: [],
+        lastTerm: volume.term,
+        lastIndex,
+        receivedMs: nowMs,
         ...(this.#world.replica.isActiveOn(volume) && { isReplica: true as const }),
         ...this.#world.findings.report(volume),
         dataFormat: formatOf(pod),
@@ -340,8 +343,14 @@ export class WorldMembers implements Members {
     // A learner shows its list only on its peer port, which is read when it has no leader.
     const hasList = !isLearner || (leader === 0n && !this.#world.isPeerPortClosed);
     return {
-      ...{ clusterId, memberId, leader, term, isLearner, version: '3.7.0' },
-      ...{ raftIndex: index, raftAppliedIndex: Math.max(0, index - Number(lags)) },
+      clusterId,
+      memberId,
+      leader,
+      term,
+      isLearner,
+      version: '3.7.0',
+      raftIndex: index,
+      raftAppliedIndex: Math.max(0, index - Number(lags)),
       revision: this.#world.replica.revisionOf(this.#world.volumeOf(memberId)),
       ...store.report(name, memberId, this.#world.voters().length),
       memberList: hasList ? { isConfirmed: hasQuorum, members } : undefined,
@@ -362,15 +371,20 @@ export class WorldMembers implements Members {
     const { members } = this.#listOf(memberId);
     const voterIds = members.flatMap((one) => (one.isLearner ? [] : one.id));
     return {
-      ...{ memberId, raftIndex, raftAppliedIndex, revision, version, isLearner },
-      ...{ dbSize: report.dbSize, dbSizeInUse: report.dbSizeInUse },
-      ...{
-        hasQuorum: world.hasQuorum && leader !== 0n,
-        hasLeader: leader !== 0n,
-        isLeader: leader === memberId,
-      },
+      memberId,
+      raftIndex,
+      raftAppliedIndex,
+      revision,
+      version,
+      isLearner,
+      dbSize: report.dbSize,
+      dbSizeInUse: report.dbSizeInUse,
+      hasQuorum: world.hasQuorum && leader !== 0n,
+      hasLeader: leader !== 0n,
+      isLeader: leader === memberId,
       members: world.isPeerPortClosed ? undefined : members,
-      ...{ alarms: report.alarms, errors: report.errors },
+      alarms: report.alarms,
+      errors: report.errors,
       logEnd,
       ...(!this.#reach.loginKind.startsWith('no voters') && { voterIds }),
     };

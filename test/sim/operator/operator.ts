@@ -182,14 +182,12 @@ export class Operator {
     const wire = isPassive ? this.#passiveWire() : this.#wire();
     const platform = new WorldPlatform(world, wire);
     return new Runner(world.cluster, {
-      ...{
-        features,
-        isPassive,
-        rests: true,
-        settings: world.policies.settings,
-        clock: world.clock,
-        onChange: () => {},
-      },
+      features,
+      isPassive,
+      rests: true,
+      settings: world.policies.settings,
+      clock: world.clock,
+      onChange: () => {},
       platform:
         world instanceof OldWorld
           ? withTakeovers(platform, world.client(wire), world.clock, podSettings)

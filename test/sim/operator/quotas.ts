@@ -94,8 +94,14 @@ export class Quotas {
         prefix === churning.prefix ? store.contents : {};
       const isEnforced = mode === 'Enforce';
       return {
-        ...{ prefix, sizeBytes, isEnforced, isCounted: true, usedBytes, historyBytes },
-        ...{ liveKeys: 0, refusals: 0 },
+        prefix,
+        sizeBytes,
+        isEnforced,
+        isCounted: true,
+        usedBytes,
+        historyBytes,
+        liveKeys: 0,
+        refusals: 0,
         isHistoryLimited: isEnforced && historyBytes > churning.historyMax,
       };
     };

@@ -51,7 +51,10 @@ export const replicaEvents = {
 } satisfies Record<string, ReplicaEvent>;
 
 const forecastEvents = [
-  ...(['promote', 'promote by force', 'reseed', 'reseed as a primary'] as const),
+  'promote',
+  'promote by force',
+  'reseed',
+  'reseed as a primary',
   'the field is removed',
 ] as const;
 

@@ -80,6 +80,13 @@ export type RunOptions = {
   readonly canary?: Plant;
 };
 
+type Restore = {
+  readonly replaces: string;
+  readonly name: string;
+  readonly destination: object;
+  readonly timeout: string;
+};
+
 type Spec = {
   readonly size: number;
   readonly etcdOptions: readonly string[];
@@ -91,7 +98,7 @@ type Spec = {
   readonly hibernate?: boolean;
   readonly fencedMembers?: readonly string[];
   readonly bootstrap?: { readonly restore: object };
-  readonly restore?: { readonly replaces: string; readonly name: string } | undefined;
+  readonly restore?: Restore | undefined;
 };
 
 const destination = { pvc: { claimName: 'backups' } };
@@ -411,8 +418,12 @@ class Run {
     if (isGood) world.savedAuth = world.auth.copy();
     const time = isoSeconds(world.clock.wallMs());
     const status = {
-      ...{ phase: isGood ? 'Completed' : 'Failed', savedTime: time, completionTime: time },
-      ...{ observedGeneration: 1, clusterID: world.clusterId.toString(16), conditions: [] },
+      phase: isGood ? 'Completed' : 'Failed',
+      savedTime: time,
+      completionTime: time,
+      observedGeneration: 1,
+      clusterID: world.clusterId.toString(16),
+      conditions: [],
       revision,
     };
     const metadata = { namespace: 'db', name: `backup-${world.nextId()}` };
@@ -426,7 +437,7 @@ class Run {
     const account = this.#chance(40) && { serviceAccountName: 'saver' };
     const name = this.#pick(['good', 'bad', 'spoiled']);
     this.#asked.add(replaces);
-    this.#edit({ restore: { replaces, name, ...{ destination, timeout: '10m' }, ...account } });
+    this.#edit({ restore: { replaces, name, destination, timeout: '10m', ...account } });
   }
 
   /** Names a good backup, or withdraws the restore. A Memory cluster's data went with its members. */

@@ -132,12 +132,10 @@ export function saveBackup(world: World, name: string): void {
   world.clock.advance(1_000);
   const time = isoSeconds(world.clock.wallMs());
   const status = {
-    ...{
-      phase: verified ? 'Completed' : 'Failed',
-      verified,
-      savedTime: time,
-      completionTime: time,
-    },
+    phase: verified ? 'Completed' : 'Failed',
+    verified,
+    savedTime: time,
+    completionTime: time,
     clusterID: world.clusterId.toString(16),
   };
   const stored = { metadata: { name }, spec: { clusterRef: 'main', destination }, status };

@@ -96,8 +96,19 @@ export class Http2Peer {
 
   headers(streamId: number, path: string, more: readonly string[] = [], flags = 0): this {
     const fields = [
-      ...[':method', 'POST', ':scheme', 'http', ':path', path, ':authority', 'test'],
-      ...['content-type', 'application/grpc', 'te', 'trailers', ...more],
+      ':method',
+      'POST',
+      ':scheme',
+      'http',
+      ':path',
+      path,
+      ':authority',
+      'test',
+      'content-type',
+      'application/grpc',
+      'te',
+      'trailers',
+      ...more,
     ];
     return this.block(streamId, fields, flags | Flag.endHeaders);
   }

@@ -32,7 +32,9 @@ setSdkVariables();
 export function serviceAccountKey(): string {
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   return JSON.stringify({
-    ...{ type: 'service_account', client_email: 'saver@cloud.test', universe_domain: 'cloud.test' },
+    type: 'service_account',
+    client_email: 'saver@cloud.test',
+    universe_domain: 'cloud.test',
     private_key: privateKey.export({ type: 'pkcs8', format: 'pem' }),
   });
 }
@@ -110,7 +112,11 @@ export class ScriptedCloud implements Disposable {
 /** Passes a request on to an emulator. */
 export async function forward(port: number, { method, url, headers, body }: Asked) {
   const onward = request({
-    ...{ host: '127.0.0.1', port, method, path: url, agent: false },
+    host: '127.0.0.1',
+    port,
+    method,
+    path: url,
+    agent: false,
     headers: { ...headers, 'x-forwarded-proto': 'https' },
   });
   const [answer] = (await once(onward.end(body), 'response')) as [IncomingMessage];

@@ -28,12 +28,10 @@ export const apiServerClaims: Readonly<Record<string, Claim>> = {
       const label = (value: string | null): Promise<KubernetesObject> =>
         server.mergePatch(resources.service, name, { metadata: { labels: { contract: value } } });
       const made = await server.create<KubernetesObject>(resources.service, {
-        ...{
-          apiVersion: 'v1',
-          kind: 'Service',
-          metadata: { ...name, labels: { contract: 'yes' } },
-        },
-        ...{ spec: { clusterIP: 'None', ports: [{ port: 1 }] } },
+        apiVersion: 'v1',
+        kind: 'Service',
+        metadata: { ...name, labels: { contract: 'yes' } },
+        spec: { clusterIP: 'None', ports: [{ port: 1 }] },
       } as KubernetesObject);
       const { resourceVersion } = await server.list(
         resources.service,
@@ -78,11 +76,11 @@ export const apiServerClaims: Readonly<Record<string, Claim>> = {
   ) => {
     const name = { namespace, name: 'contract-status' };
     const annotations = { 'etcd-ts.dev/reconcile': 'disabled' };
-    const made = await server.create<KubernetesObject>(resources.etcdCluster, {
+    const made = await server.create<KubernetesObject & { spec: object }>(resources.etcdCluster, {
       apiVersion: resources.etcdCluster.apiVersion,
       kind: resources.etcdCluster.kind,
       metadata: { ...name, annotations },
-      ...{ spec: { size: 1 } },
+      spec: { size: 1 },
     });
     const write = (metadata: object): Promise<KubernetesObject & { status?: { phase?: string } }> =>
       server.mergePatch(
@@ -144,7 +142,9 @@ export const apiServerClaims: Readonly<Record<string, Claim>> = {
     const name = { namespace, name: 'contract-secret' };
     const apply = (preconditions: object) =>
       server.apply<KubernetesObject>(resources.secret, {
-        ...{ apiVersion: 'v1', kind: 'Secret', metadata: { ...name, ...preconditions } },
+        apiVersion: 'v1',
+        kind: 'Secret',
+        metadata: { ...name, ...preconditions },
       });
     const { uid = '', resourceVersion } =
       (await apply({ resourceVersion: NO_VERSION })).metadata ?? {};
@@ -157,8 +157,10 @@ export const apiServerClaims: Readonly<Record<string, Claim>> = {
     async (server, namespace) => {
       const name = { namespace, name: 'contract-uid' };
       const made = await server.create<KubernetesObject>(resources.service, {
-        ...{ apiVersion: 'v1', kind: 'Service', metadata: name },
-        ...{ spec: { clusterIP: 'None', ports: [{ port: 1 }] } },
+        apiVersion: 'v1',
+        kind: 'Service',
+        metadata: name,
+        spec: { clusterIP: 'None', ports: [{ port: 1 }] },
       } as KubernetesObject);
       const uid = '00000000-0000-4000-8000-000000000000';
       const again = { ...made, metadata: name };

@@ -46,7 +46,9 @@ export async function serveApi(
   const { port } = server.address() as AddressInfo;
   const cluster = { server: `https://127.0.0.1:${port}`, 'certificate-authority-data': trust };
   const kubeconfig = JSON.stringify({
-    ...{ apiVersion: 'v1', kind: 'Config', 'current-context': 'fake' },
+    apiVersion: 'v1',
+    kind: 'Config',
+    'current-context': 'fake',
     clusters: [{ name: 'fake', cluster }],
     users: [{ name: 'fake', user: {} }],
     contexts: [{ name: 'fake', context: { cluster: 'fake', user: 'fake', namespace: 'ops' } }],

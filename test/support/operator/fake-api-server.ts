@@ -185,7 +185,7 @@ export class FakeApiServer {
   }
 
   /** Creates or replaces an object, as a user or another controller would. */
-  store(resource: Resource, object: KubernetesObject): KubernetesObject {
+  store<T extends KubernetesObject>(resource: Resource, object: T): KubernetesObject {
     const { namespace = '', name = '' } = object.metadata ?? {};
     const path = objectPath(resource, { namespace, name });
     const before = this.objects.get(path);

@@ -97,7 +97,7 @@ export class FormedCluster implements AsyncDisposable {
     this.server.store(resources.etcdCluster, {
       ...object,
       metadata: { ...object?.metadata, generation },
-      ...{ spec: { ...before, ...spec } },
+      spec: { ...before, ...spec },
     });
   }
 

@@ -47,17 +47,26 @@ export async function startLoneApiServer(
   if (storeUrl === undefined)
     stack.use(
       new RunningCommand(peerProgram('etcd'), [
-        ...[`--data-dir=${folder}/etcd`, `--listen-peer-urls=${peer}`, '--unsafe-no-fsync'],
-        ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
+        `--data-dir=${folder}/etcd`,
+        `--listen-peer-urls=${peer}`,
+        '--unsafe-no-fsync',
+        `--listen-client-urls=${client}`,
+        `--advertise-client-urls=${client}`,
       ]),
     );
   const program = labProgram('kube-apiserver');
   const server = stack.use(
     new RunningCommand(program, [
-      ...[`--etcd-servers=${client}`, `--cert-dir=${folder}`, `--token-auth-file=${tokens}`],
-      ...['--bind-address=127.0.0.1', '--advertise-address=127.0.0.1', `--secure-port=${port}`],
-      ...['--endpoint-reconciler-type=none', '--service-cluster-ip-range=10.0.0.0/24'],
-      ...[`--service-account-key-file=${key}`, `--service-account-signing-key-file=${key}`],
+      `--etcd-servers=${client}`,
+      `--cert-dir=${folder}`,
+      `--token-auth-file=${tokens}`,
+      '--bind-address=127.0.0.1',
+      '--advertise-address=127.0.0.1',
+      `--secure-port=${port}`,
+      '--endpoint-reconciler-type=none',
+      '--service-cluster-ip-range=10.0.0.0/24',
+      `--service-account-key-file=${key}`,
+      `--service-account-signing-key-file=${key}`,
       '--service-account-issuer=https://kubernetes.default.svc',
       ...flags,
     ]),
@@ -92,7 +101,12 @@ export async function startLoneApiServer(
   };
   const running = stack.move();
   return {
-    ...{ url, caFile, token, storeUrl: client, send, shell },
+    url,
+    caFile,
+    token,
+    storeUrl: client,
+    send,
+    shell,
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
 }

@@ -107,7 +107,11 @@ if (!isMainThread && parentPort !== null) {
 function report({ memberId, call }: Observer, { term, isMissed }: Said): Promise<void> {
   const bytes = encodeObserveResponse({
     header: { clusterId, memberId },
-    ...{ leaderId, term, lastTerm: term, lastIndex: 9, dataFormat },
+    leaderId,
+    term,
+    lastTerm: term,
+    lastIndex: 9,
+    dataFormat,
     heartbeatMillis: 20,
     ...(isMissed && { missedPeers: 1, millisSinceLeader: 60 }),
   });
@@ -126,7 +130,9 @@ function serverOf(members: readonly Listed[], memberId: bigint, observers: Set<O
     server.register(path, answer as UntypedHandleCall, same, same, 'unary');
   };
   const listed = members.map(({ name, peerUrl }, at) => ({
-    ...{ ID: BigInt(at + 1), name, peerURLs: [peerUrl] },
+    ID: BigInt(at + 1),
+    name,
+    peerURLs: [peerUrl],
   }));
   unary('/etcdserverpb.Cluster/MemberList', encodeMemberListResponse({ header, members: listed }));
   const status = { header, leader: leaderId, raftTerm: 1, raftIndex: 9 };

@@ -63,7 +63,9 @@ export function oldInstallation(options: OldOptions): OldInstallation {
     ...start
   } = partsOf(options, own, shared, urls(0));
   const container: V1Container = {
-    ...{ name: 'etcd', image, ...start },
+    name: 'etcd',
+    image,
+    ...start,
     env: [{ name: 'POD', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } }, ...env],
     ports: [
       { name: 'client', containerPort: 2379 },
@@ -76,7 +78,9 @@ export function oldInstallation(options: OldOptions): OldInstallation {
     ],
   };
   const service = (name: string, spec: object): V1Service => ({
-    ...{ apiVersion: 'v1', kind: 'Service', metadata: { namespace, name } },
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { namespace, name },
     spec: {
       selector: labels,
       ports: [{ name: 'client', port: 2379, targetPort: 'client' }],
@@ -107,7 +111,9 @@ export function objectsOf({
   const all = (kind: string, named: OldInstallation['secrets'], encode: (text: string) => string) =>
     Object.entries(named).map(
       ([name, texts]): V1Secret => ({
-        ...{ apiVersion: 'v1', kind, metadata: { namespace, name } },
+        apiVersion: 'v1',
+        kind,
+        metadata: { namespace, name },
         data: Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, encode(text)])),
       }),
     );
@@ -125,9 +131,13 @@ function statefulSetOf(
 ): V1StatefulSet {
   const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
   return {
-    ...{ apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: { namespace, name: 'old' } },
+    apiVersion: 'apps/v1',
+    kind: 'StatefulSet',
+    metadata: { namespace, name: 'old' },
     spec: {
-      ...{ replicas, serviceName: 'old-headless', selector: { matchLabels: labels } },
+      replicas,
+      serviceName: 'old-headless',
+      selector: { matchLabels: labels },
       podManagementPolicy: kind === 'kamaji' ? 'OrderedReady' : 'Parallel',
       updateStrategy: { type: 'RollingUpdate' },
       template: {
@@ -224,8 +234,12 @@ function partsOf(
 export function certificates(names: readonly string[]): OldInstallation['secrets'] {
   const issue = (commonName: string, hosts: readonly string[], issuer?: CertificatePair) =>
     issueCertificate({
-      ...{ subject: { commonName }, hosts, serial: Buffer.from(commonName), forClients: true },
-      ...{ notBefore: new Date('2020-01-01'), notAfter: new Date('2049-01-01') },
+      subject: { commonName },
+      hosts,
+      serial: Buffer.from(commonName),
+      forClients: true,
+      notBefore: new Date('2020-01-01'),
+      notAfter: new Date('2049-01-01'),
       ...(issuer ? { issuer } : { isAuthority: true }),
     });
   const ca = issue('old CA', []);

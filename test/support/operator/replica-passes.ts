@@ -40,13 +40,14 @@ export class ReplicaPasses {
     this.nowMs += seconds * 1_000;
     const { nowMs, follower, members } = this;
     const record = this.record && {
-      ...{ sourceId: '5', sourceRevision: 9, completeMs: nowMs, reportMs: nowMs },
-      ...{
-        problem: '',
-        changedUsers: '',
-        unverified: '',
-        verified: { revision: 7, atMs: startMs },
-      },
+      sourceId: '5',
+      sourceRevision: 9,
+      completeMs: nowMs,
+      reportMs: nowMs,
+      problem: '',
+      changedUsers: '',
+      unverified: '',
+      verified: { revision: 7, atMs: startMs },
       ...this.record,
     };
     const role =

@@ -5,12 +5,18 @@ const secret = { name: 'secret' };
 const podMetadata = { labels: { team: 'db' }, annotations: { mesh: 'off' } };
 const resourcesOfPod = { limits: { memory: '1Gi' } };
 const additions = {
-  ...{ serviceAccountName: 'saver', env: [{ name: 'TZ' }], volumeMounts: [{ name: 'agent' }] },
-  ...{ volumes: [{ name: 'agent' }], sidecars: [{ name: 'agent' }] },
+  serviceAccountName: 'saver',
+  env: [{ name: 'TZ' }],
+  volumeMounts: [{ name: 'agent' }],
+  volumes: [{ name: 'agent' }],
+  sidecars: [{ name: 'agent' }],
 };
 const pod = { ...additions, resources: resourcesOfPod, securityContext: {}, podMetadata };
 const s3 = {
-  ...{ bucket: 'backups', region: 'eu', endpoint: 'https://s3.example', forcePathStyle: true },
+  bucket: 'backups',
+  region: 'eu',
+  endpoint: 'https://s3.example',
+  forcePathStyle: true,
   serverSideEncryption: { algorithm: 'aws:kms', kmsKeyID: 'k' },
   proxy: { url: 'http://proxy.example', noProxy: 'example' },
 };
@@ -67,28 +73,47 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
     { image: 'etcd-ts:1', etcdOptions: ['--pre-vote'], fastFailover: { enabled: false } },
     {
       storageSpec: {
-        ...{ medium: '', accessModes: 'ReadWriteOnce', storageClassName: 'fast' },
-        ...{ volumeSizeRequest: '1Gi', volumeAttributesClassName: 'gold', ...podMetadata },
+        medium: '',
+        accessModes: 'ReadWriteOnce',
+        storageClassName: 'fast',
+        volumeSizeRequest: '1Gi',
+        volumeAttributesClassName: 'gold',
+        ...podMetadata,
         autoGrow: { enabled: true, whenUsedAbove: '70%', step: '10%', max: '9Gi' },
         retentionPolicy: { whenDeleted: 'Delete', whenScaled: 'Retain' },
       },
     },
     {
       monitoring: {
-        ...{ enabled: true, alerts: true, dashboard: true, interval: '15s', backupMaxAge: '8d' },
-        ...{ disabledAlerts: ['EtcdSlowDisk'], runbookUrl: 'https://wiki.example', ...podMetadata },
+        enabled: true,
+        alerts: true,
+        dashboard: true,
+        interval: '15s',
+        backupMaxAge: '8d',
+        disabledAlerts: ['EtcdSlowDisk'],
+        runbookUrl: 'https://wiki.example',
+        ...podMetadata,
       },
     },
     {
       podTemplate: {
         metadata: podMetadata,
         spec: {
-          ...{ affinity: {}, nodeSelector: { disk: 'ssd' }, resources: resourcesOfPod },
-          ...{ tolerations: [{}], topologySpreadConstraints: [{}], imagePullSecrets: [{}] },
-          ...{ priorityClassName: 'high', schedulerName: 'other', imagePullPolicy: 'Never' },
-          ...{ runtimeClassName: 'kata', hostUsers: false, dnsPolicy: 'ClusterFirst' },
+          affinity: {},
+          nodeSelector: { disk: 'ssd' },
+          resources: resourcesOfPod,
+          tolerations: [{}],
+          topologySpreadConstraints: [{}],
+          imagePullSecrets: [{}],
+          priorityClassName: 'high',
+          schedulerName: 'other',
+          imagePullPolicy: 'Never',
+          runtimeClassName: 'kata',
+          hostUsers: false,
+          dnsPolicy: 'ClusterFirst',
           dnsConfig: {
-            ...{ nameservers: ['192.0.2.53'], searches: ['corp.example'] },
+            nameservers: ['192.0.2.53'],
+            searches: ['corp.example'],
             options: [{ name: 'ndots', value: '2' }],
           },
           ...additions,
@@ -105,9 +130,12 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
     { placement: { replaceAfter: '5m', rebalance: false, moveOffCordonedNodes: true } },
     {
       service: {
-        ...{ type: 'LoadBalancer', loadBalancerClass: 'own', ...podMetadata },
+        type: 'LoadBalancer',
+        loadBalancerClass: 'own',
+        ...podMetadata,
         loadBalancerSourceRanges: ['192.0.2.0/24'],
-        ...{ nodePort: 32_379, externalTrafficPolicy: 'Local' },
+        nodePort: 32_379,
+        externalTrafficPolicy: 'Local',
       },
     },
     { networkPolicy: { enabled: true, clients: [{}], metrics: [{}] } },
@@ -131,8 +159,12 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
     ...runs.map(({ destination, encryption, serviceAccountName }: Record<string, unknown>) => ({
       bootstrap: {
         adopt: {
-          ...{ statefulSetRef: { name: 'old' }, confirm: 'c1', giveBack: true, finish: true },
-          ...{ rootPasswordSecretRef: { name: 's', key: 'k' }, clientSecretRef: { name: 's' } },
+          statefulSetRef: { name: 'old' },
+          confirm: 'c1',
+          giveBack: true,
+          finish: true,
+          rootPasswordSecretRef: { name: 's', key: 'k' },
+          clientSecretRef: { name: 's' },
           backup: omitUndefined({ destination, encryption, serviceAccountName }),
         },
       },
@@ -141,8 +173,10 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
     {
       replica: {
         source: {
-          ...{ endpoints: ['https://etcd.example:2379'], user: 'admin' },
-          ...{ clientSecretRef: { name: 's' }, rootPasswordSecretRef: { name: 's', key: 'k' } },
+          endpoints: ['https://etcd.example:2379'],
+          user: 'admin',
+          clientSecretRef: { name: 's' },
+          rootPasswordSecretRef: { name: 's', key: 'k' },
         },
         reseeds: 'c1',
         promote: {
@@ -168,9 +202,15 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
   ],
   EtcdBackup: runs.map((run) => ({ clusterRef: 'main', ...run })),
   EtcdBackupSchedule: runs.map((template) => ({
-    ...{ clusterRef: 'main', schedule: '0 3 * * *', timeZone: 'UTC', template },
-    ...{ suspend: true, immediate: true, startingDeadlineSeconds: 60 },
-    ...{ successfulJobsHistoryLimit: 2, failedJobsHistoryLimit: 2 },
+    clusterRef: 'main',
+    schedule: '0 3 * * *',
+    timeZone: 'UTC',
+    template,
+    suspend: true,
+    immediate: true,
+    startingDeadlineSeconds: 60,
+    successfulJobsHistoryLimit: 2,
+    failedJobsHistoryLimit: 2,
     continuous: { maxLagSeconds: 5 },
   })),
   EtcdRole: [

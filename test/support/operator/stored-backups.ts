@@ -23,8 +23,12 @@ export function scheduleWith(
   { name = 'nightly', claim = 'backups', template = {} } = {},
 ) {
   const restorable = histories.map(({ id, clusterID, revision, time }) => ({
-    ...{ history: id, clusterID, fromRevision: 1, fromTime: atHour(0) },
-    ...{ toRevision: revision, toTime: time },
+    history: id,
+    clusterID,
+    fromRevision: 1,
+    fromTime: atHour(0),
+    toRevision: revision,
+    toTime: time,
   }));
   const run = { destination: destinationAt(claim), ...template };
   return {

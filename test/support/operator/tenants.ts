@@ -21,7 +21,8 @@ export type Request = { readonly verb: string; readonly path: string; readonly s
 
 export function declared(kind: string, spec: unknown, more: object = {}): KubernetesObject {
   const metadata = { namespace: 'db', name: 'main', generation: 1 };
-  return { apiVersion, kind, metadata, ...{ spec, ...more } };
+  const object = { apiVersion, kind, metadata, spec, ...more };
+  return object;
 }
 
 export class Tenants implements AsyncDisposable {
@@ -37,7 +38,12 @@ export class Tenants implements AsyncDisposable {
     for (const object of objects) this.store(object);
     const [client, clock, log] = [this.#recordingClient(), this.#clock, silentLog];
     this.controller = new Controller({
-      ...{ client, clock, log, namespaces: [], settings: podSettings, mayAct: () => true },
+      client,
+      clock,
+      log,
+      namespaces: [],
+      settings: podSettings,
+      mayAct: () => true,
       cacheBytesMax,
       metrics: new OperatorMetrics({
         queueDepth: () => 0,

@@ -31,7 +31,9 @@ export async function startApplying() {
   const env = {
     ...process.env,
     PATH: [join(repositoryRoot, 'bin'), labProgram('.'), process.env['PATH']].join(':'),
-    ...{ KUBECONFIG: join(cwd, 'config'), KUBECACHEDIR: cwd, HELM_CACHE_HOME: cwd },
+    KUBECONFIG: join(cwd, 'config'),
+    KUBECACHEDIR: cwd,
+    HELM_CACHE_HOME: cwd,
   };
   const run = (line: string) => execFileSync('bash', ['-ec', line], { cwd, env, stdio: 'pipe' });
   const server = stack.use(await startLoneApiServer());

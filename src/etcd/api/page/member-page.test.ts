@@ -126,8 +126,14 @@ test('a nearly full store is a warning, until its alarm says more', () => {
 
 test('the fullest prefixes are named, but not to the users of a cluster with authentication', () => {
   const uses = [10, 80, 99, 85, 90].map((usedBytes) => ({
-    ...{ prefix: `/${usedBytes}/`, sizeBytes: 100, usedBytes, historyBytes: 0, refusals: 0 },
-    ...{ isEnforced: true, isCounted: true, isHistoryLimited: false },
+    prefix: `/${usedBytes}/`,
+    sizeBytes: 100,
+    usedBytes,
+    historyBytes: 0,
+    refusals: 0,
+    isEnforced: true,
+    isCounted: true,
+    isHistoryLimited: false,
   }));
   const { page, auth } = started({ prefixUses: () => uses });
   const titles = () => page.picture().troubles.map(({ title }) => title);

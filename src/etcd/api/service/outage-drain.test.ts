@@ -26,7 +26,10 @@ async function setUp(t: TestContext, size = 3) {
       assert.equal(loop.refusal, undefined, 'the watches are still open');
       seen.notifications += 1;
     },
-    ...{ heartbeatMs: 100, electionTimeoutMs: 1_000, clock, log: silentLog },
+    heartbeatMs: 100,
+    electionTimeoutMs: 1_000,
+    clock,
+    log: silentLog,
   });
   drain.start(() => void seen.dismissedMs.push(clock.monotonicMs() - startMs));
   const put = (key: string, id = loop.memberId) =>

@@ -22,7 +22,9 @@ function newReplica(flags: readonly string[] = [], seededMs = startMs) {
   const record = async () => (await member.ask(ReplicaState, {})).record ?? assert.fail();
   const next = (): number => member.machine.state.store.currentRevision + 1;
   return {
-    ...{ member, replay, record },
+    member,
+    replay,
+    record,
     /** Puts create their keys unless they say otherwise. */
     write: (changes: readonly ChangeInit[]) => {
       const created = { version: 1, createRevision: next() };

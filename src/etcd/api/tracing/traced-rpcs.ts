@@ -41,9 +41,18 @@ const proposing = new Set([
   ...['Put', 'DeleteRange', 'Txn', 'Compact'].map((name) => `/etcdserverpb.KV/${name}`),
   ...['LeaseGrant', 'LeaseRevoke'].map((name) => `/etcdserverpb.Lease/${name}`),
   ...[
-    ...['AuthEnable', 'AuthDisable', 'Authenticate', 'UserAdd', 'UserDelete'],
-    ...['UserChangePassword', 'UserGrantRole', 'UserRevokeRole', 'RoleAdd', 'RoleDelete'],
-    ...['RoleGrantPermission', 'RoleRevokePermission'],
+    'AuthEnable',
+    'AuthDisable',
+    'Authenticate',
+    'UserAdd',
+    'UserDelete',
+    'UserChangePassword',
+    'UserGrantRole',
+    'UserRevokeRole',
+    'RoleAdd',
+    'RoleDelete',
+    'RoleGrantPermission',
+    'RoleRevokePermission',
   ].map((name) => `/etcdserverpb.Auth/${name}`),
 ]);
 

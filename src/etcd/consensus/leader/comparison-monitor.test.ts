@@ -66,12 +66,17 @@ class Scene {
     const reached = () => all().filter(({ id, isDown }) => id !== 1n && !isDown);
     const own = () => this.members.get(1n);
     this.monitor = new ComparisonMonitor({
-      ...{ memberId: 1n, clock: this.clock, log, requestTimeoutMs: 7_000 },
-      ...{ stopping: this.#stopping.signal, settings: this.#settings },
+      memberId: 1n,
+      clock: this.clock,
+      log,
+      requestTimeoutMs: 7_000,
+      stopping: this.#stopping.signal,
+      settings: this.#settings,
       members: () => all().map(({ id, isLearner = false }) => ({ id, isLearner })),
       reachPeers: async () =>
         reached().map(({ id, isGoEtcd = false, isOld }) => ({
-          ...{ id, isGoEtcd },
+          id,
+          isGoEtcd,
           hash: (revision, signal) => this.#hash(id, revision, signal),
           users: async () => (isGoEtcd || isOld ? undefined : this.#users(id)),
         })),

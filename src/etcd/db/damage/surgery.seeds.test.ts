@@ -197,7 +197,13 @@ test('a damaged history keeps all other versions, with consistent tables', async
     const dir = damagedAt([pages[random.below(pages.length)] as number]);
     const output = newDir();
     const { out, err } = await surgery(
-      ...['rebuild-derived', dir, '--output', output, '--skip-damaged', '-w', 'json'],
+      'rebuild-derived',
+      dir,
+      '--output',
+      output,
+      '--skip-damaged',
+      '-w',
+      'json',
     );
     // Without the table of tables there is nothing to copy.
     if (err.includes('table of tables')) continue;
@@ -240,7 +246,11 @@ test('without the table of tables only the previous state can be recovered', asy
   file.close();
   const output = newDir();
   const { code, err } = await surgery(
-    ...['rebuild-derived', damagedAt([number]), '--output', output, '--skip-damaged'],
+    'rebuild-derived',
+    damagedAt([number]),
+    '--output',
+    output,
+    '--skip-damaged',
   );
   assert.equal(code, 1);
   assert.match(err, /the table of tables cannot be read; surgery revert-meta may help/);
@@ -280,7 +290,15 @@ test('clear-page with a range leaves out these elements only', async () => {
   const members = rootOf(sample, 'authUsers');
   const output = newDir();
   const { out, code } = await surgery(
-    ...['clear-page', sample, String(members), '--from', '0', '--to', '0', '--output', output],
+    'clear-page',
+    sample,
+    String(members),
+    '--from',
+    '0',
+    '--to',
+    '0',
+    '--output',
+    output,
   );
   assert.match(out, /entries lost: 1 of authUsers/);
   assert.equal(code, 0);

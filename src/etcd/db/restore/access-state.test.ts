@@ -10,7 +10,8 @@ import { type AccessState, restoreAccess } from './access-state.ts';
 function stateOf(authRevision: number, ...texts: readonly string[]): AccessState {
   const names = texts.map(utf8Bytes);
   return {
-    ...{ authRevision, isEnabled: true },
+    authRevision,
+    isEnabled: true,
     users: names.map((name) => ({ name, roles: [], login: undefined })),
     roles: names.map((name) => ({ name, keyPermission: [] })),
   };

@@ -72,8 +72,11 @@ test('records that the snapshot has compacted are not restored', () => {
   });
   const history = historyOf(all, { savedRevision: 5, compactRevision: 4 });
   assert.deepEqual(places(withLaterHistory(snapshot, history)), [
-    ...['3.0', '3.1', '5.0'],
-    ...['6.0', '6.1t'],
+    '3.0',
+    '3.1',
+    '5.0',
+    '6.0',
+    '6.1t',
   ]);
 });
 

@@ -21,8 +21,11 @@ function newReplica(options: ConstructorParameters<typeof StateMachine>[1] = {})
 }
 
 const put = (key: string, createRevision: number, version = 1, lease = 0n): ChangeInit => ({
-  ...{ key: b(key), value: b(`${key}${version}`) },
-  ...{ createRevision, version, lease },
+  key: b(key),
+  value: b(`${key}${version}`),
+  createRevision,
+  version,
+  lease,
 });
 const deletion = (key: string): ChangeInit => ({ key: b(key), isDeleted: true });
 const replay = (revision: number, ...changes: ChangeInit[]): InternalRaftRequestInit => ({

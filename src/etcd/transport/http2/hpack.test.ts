@@ -16,8 +16,15 @@ type Example = {
 };
 
 const request = (path: string, ...more: readonly string[]): HeaderFields => [
-  ...[':method', 'GET', ':scheme', path === '/index.html' ? 'https' : 'http', ':path', path],
-  ...[':authority', 'www.example.com', ...more],
+  ':method',
+  'GET',
+  ':scheme',
+  path === '/index.html' ? 'https' : 'http',
+  ':path',
+  path,
+  ':authority',
+  'www.example.com',
+  ...more,
 ];
 
 /** RFC 7541, appendix C.3 and C.4: three requests on one connection. */
@@ -67,8 +74,18 @@ const responses: readonly Example[] = [
   },
   {
     fields: [
-      ...[':status', '200', 'cache-control', 'private', 'date', laterDate, 'location', location],
-      ...['content-encoding', 'gzip', 'set-cookie', cookie],
+      ':status',
+      '200',
+      'cache-control',
+      'private',
+      'date',
+      laterDate,
+      'location',
+      location,
+      'content-encoding',
+      'gzip',
+      'set-cookie',
+      cookie,
     ],
     plain:
       '88c1611d4d6f6e2c203231204f637420323031332032303a31333a323220474d54c0' +

@@ -98,16 +98,21 @@ async function addFinishedTakeover(installation: Installation): Promise<void> {
   const selector = { app: 'old' };
   const service = { name: 'old', annotations: {}, spec: { selector, ports: [{ port: 2379 }] } };
   const source: Source = {
-    ...{ name: 'old', uid: 'old', chart: 'plain', container: 'etcd', selector, updateStrategy: {} },
-    ...{
-      headless: 'old',
-      services: [service],
-      raftIndex: 1,
-      dataDir: '/data',
-      options: [],
-      pod: {},
-    },
-    ...{ volume: { size: '1Gi' }, tls: {}, copies: {} },
+    name: 'old',
+    uid: 'old',
+    chart: 'plain',
+    container: 'etcd',
+    selector,
+    updateStrategy: {},
+    headless: 'old',
+    services: [service],
+    raftIndex: 1,
+    dataDir: '/data',
+    options: [],
+    pod: {},
+    volume: { size: '1Gi' },
+    tls: {},
+    copies: {},
     members: [0, 1, 2].map((at) => ({ id: `a${at}`, peerUrl: `http://old-${at}.old.db.svc:2380` })),
   };
   restore(api, { kind: 'Service', metadata: { name: 'old' }, spec: service.spec });

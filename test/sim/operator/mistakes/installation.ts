@@ -61,9 +61,11 @@ export class Installation {
     const note = (text: string, fields?: Record<string, unknown>) =>
       void world.trace.push(`  ${text}: ${String(fields?.['error'])}`);
     const log = { ...silentLog, warn: note, error: note };
-    const readReport = async () => client.data.streamReport();
+    // The controller passes its options on to the controller of backups.
+    const backupOptions = { readReport: async () => client.data.streamReport() };
     const controller = new Controller({
-      ...{ client, readReport },
+      client,
+      ...backupOptions,
       clock,
       log,
       metrics,
