@@ -56,7 +56,7 @@ function start(clock: TimerClock, stepMs: number): Timer {
   const stop = clock.every(stepMs, () => {
     const nowMs = clock.monotonicMs();
     // A task that is added meanwhile waits for the next step.
-    for (const task of [...tasks]) {
+    for (const task of Array.from(tasks)) {
       const isDue = task.everyMs === stepMs || task.dueMs - nowMs < stepMs / 2;
       if (!isDue || !tasks.has(task)) continue;
       task.dueMs = nowMs + task.everyMs;

@@ -21,7 +21,8 @@ export function applySnapshotMembers(backend: Backend, snapshot: Snapshot, log: 
 export function copyMembers(outline: Backend, whole: Backend): void {
   whole.write((txn) => {
     for (const bucket of ['members', 'members_removed', 'meta'] as const) {
-      for (const [key] of [...txn.range(bucket, emptyBytes, undefined)]) txn.delete(bucket, key);
+      for (const [key] of Array.from(txn.range(bucket, emptyBytes, undefined)))
+        txn.delete(bucket, key);
       const entries = outline.read((from) => [...from.range(bucket, emptyBytes, undefined)]);
       for (const [key, value] of entries) txn.put(bucket, key, value);
     }

@@ -128,7 +128,7 @@ export class StateReaders {
 
   /** Each reader fails at its next step. */
   closeAll(): void {
-    for (const reader of [...this.#readers]) reader.close();
+    for (const reader of Array.from(this.#readers)) reader.close();
   }
 
   /** Yields to the event loop after every step and, while clients write, rests after each slice. */

@@ -25,6 +25,6 @@ export class StoreDamage {
 
   #change(finding: string | undefined): void {
     this.#finding = finding;
-    for (const listener of [...this.#listeners]) listener();
+    for (const listener of Array.from(this.#listeners)) listener();
   }
 }

@@ -127,7 +127,7 @@ test('a mixed cluster downgrades to etcd 3.6, takes etcd-ts back and upgrades ag
     await replaceServer(cluster, old, 'etcd-3.6');
     await reach(cluster, '3.6.0 3.6.0 none');
     await cluster.assertSameState();
-    for (const { name, config } of [...cluster.members]) {
+    for (const { name, config } of Array.from(cluster.members)) {
       if (config.kind !== 'etcd-3.6') continue;
       const member = cluster.members.find((one) => one.name === name) as MemberProcess;
       await replaceServer(cluster, member, 'etcd');

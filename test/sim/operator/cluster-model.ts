@@ -289,14 +289,14 @@ export class World {
 
   /** Every process ends at once, and one of them comes back to a wiped disk, perhaps first. */
   blackOut(emptied: string): void {
-    for (const name of [...this.pods.keys()]) this.kill(name);
+    for (const name of Array.from(this.pods.keys())) this.kill(name);
     this.leader = 0n;
     this.emptyVolume(emptied);
   }
 
   /** The cluster is deleted with its volumes kept, and the same manifest is applied again. */
   makeAgain(): void {
-    for (const name of [...this.workloads.keys()]) this.deleteWorkload(name);
+    for (const name of Array.from(this.workloads.keys())) this.deleteWorkload(name);
     this.leader = 0n;
     this.objects.clear();
     this.api.collectOwned();

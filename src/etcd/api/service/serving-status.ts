@@ -25,6 +25,6 @@ export class ServingStatus {
   }
 
   #tell(): void {
-    for (const listener of [...this.#listeners]) listener(this.isServing);
+    for (const listener of Array.from(this.#listeners)) listener(this.isServing);
   }
 }

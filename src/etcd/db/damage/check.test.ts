@@ -327,7 +327,7 @@ test('unreadable lists of long keys are reported individually and hide no other 
   };
   let lists = 0;
   const { counts } = await change((txn) => {
-    for (const [prefix, value] of [...txn.range('index_long', none, undefined)]) {
+    for (const [prefix, value] of Array.from(txn.range('index_long', none, undefined))) {
       txn.put('index_long', prefix, value.subarray(0, value.length - 1));
       lists += 1;
     }

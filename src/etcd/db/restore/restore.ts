@@ -242,7 +242,8 @@ function setRole(backend: Store, seed: Seed | undefined): void {
     throw new QuotaTooSmall(backend.sizeBytes());
   const sizes = backend.read(sizesInHistory);
   backend.write((txn) => {
-    for (const [key] of [...txn.range('alarm', emptyBytes, undefined)]) txn.delete('alarm', key);
+    for (const [key] of Array.from(txn.range('alarm', emptyBytes, undefined)))
+      txn.delete('alarm', key);
     txn.put('meta', replicaKey, encodeReplicaRecord({ ...seed.record, ...sizes }));
   });
 }

@@ -199,7 +199,7 @@ export class WatchHub {
 
   /** Ends all streams with the error. */
   close(error: Error): void {
-    for (const stream of [...this.#streams]) stream.fail(error);
+    for (const stream of Array.from(this.#streams)) stream.fail(error);
   }
 
   // The methods below are for WatchStream only.

@@ -281,7 +281,7 @@ class ScenarioWorld {
       case 'progress':
         return stream.requestProgress();
       case 'tick':
-        for (const tick of [...this.world.ticks]) tick();
+        for (const tick of Array.from(this.world.ticks)) tick();
         return;
       case 'room':
         sink.drain(Number(words[1]));

@@ -108,7 +108,7 @@ export class WriteJournal {
       if (value === undefined) copy.delete(bucket, key);
       else copy.put(bucket, key, isOld && isInline(bucket) ? withRoom(bucket, value) : value);
     };
-    for (const [bucket, from] of [...this.#appendedFrom]) {
+    for (const [bucket, from] of Array.from(this.#appendedFrom)) {
       for (const [key, value] of live.range(bucket, from, undefined, { limit: room.keys + 1 })) {
         if (isUsedUp()) {
           this.#appendedFrom.set(bucket, key);

@@ -117,9 +117,9 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     if (awaitsClients) await this.#until(goAwayMs, () => this.#allHaveReadGoAway());
     await this.#until(graceMs, () => this.#isQuiet());
     for (const call of this.#calls.all()) call.cut();
-    for (const connection of [...this.#connections]) connection.close();
+    for (const connection of Array.from(this.#connections)) connection.close();
     await this.#until(lastResortMs, () => this.#connections.size === 0);
-    for (const connection of [...this.#connections]) connection.destroy();
+    for (const connection of Array.from(this.#connections)) connection.destroy();
     this.#deadlines.close();
     this.#stopSupervising?.();
   }
@@ -204,7 +204,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
 
   #supervise(): void {
     const nowMs = this.clock.monotonicMs();
-    for (const connection of [...this.#connections]) connection.supervise(nowMs);
+    for (const connection of Array.from(this.#connections)) connection.supervise(nowMs);
     this.#blocks.trim();
   }
 
