@@ -1,18 +1,22 @@
 /**
- * Runs a short program of the bundle with the code that its first runs have compiled. Node's
- * compile cache is written before a module runs, so it lacks nearly all functions, and compiling
- * those again takes a quarter of `ctl get`. tools/bundle.ts has the command line call this.
+ * Runs a short-lived program of the bundle, such as `ctl`, with the code that V8 compiled during
+ * its first runs. Node's own compile cache is written before a module runs, so it lacks nearly all
+ * functions, and compiling them again takes a quarter of the time of `ctl get`. tools/bundle.ts
+ * makes the command line call this module.
  */
-// An import would read every export of these modules, and load what their getters load.
+// An `import` would read every export of these modules, and so load whatever their getters load.
 const fs = process.getBuiltinModule('node:fs');
 const { createRequire } = process.getBuiltinModule('node:module');
 const { fileURLToPath } = process.getBuiltinModule('node:url');
 const { Script } = process.getBuiltinModule('node:vm');
 const { crc32 } = process.getBuiltinModule('node:zlib');
 
-/** Each of these runs adds its functions, because the first may only have printed the help. */
+/**
+ * The first runs each add the functions that they compiled to the cache. One run is not enough,
+ * because it may only have printed the help.
+ */
 export const savingRuns = 3;
-/** With padding, because V8 copies a cache that is not aligned. */
+/** The checksum is padded to this size, because V8 copies a cache that is not aligned. */
 const checksumBytes = 8;
 
 export type CachedProgram = {
@@ -22,8 +26,9 @@ export type CachedProgram = {
 };
 
 /**
- * `url` is a CommonJS file in ASCII. V8 compares only the length of a source with its cache's, so
- * `cachePath` must differ for each content. The cache's last byte counts the runs that it has.
+ * `url` names a CommonJS file in ASCII. V8 checks only that a source has the length that the cache
+ * expects, so `cachePath` must change whenever the content does. The last byte of the cache counts
+ * the runs that have added to it.
  */
 export function loadProgram(url: string, cachePath: string | undefined): CachedProgram {
   const filename = fileURLToPath(url);
@@ -41,7 +46,7 @@ export function loadProgram(url: string, cachePath: string | undefined): CachedP
   return { exports: module.exports, saveCache };
 }
 
-/** V8 does not verify a cache, and crashes on a damaged one. So a CRC-32 comes before it. */
+/** V8 does not verify a cache, and crashes on a damaged one. So the file begins with a CRC-32. */
 function withChecksum(code: Buffer, runs: number): Buffer {
   const file = Buffer.concat([Buffer.alloc(checksumBytes), code, Buffer.of(runs)]);
   file.writeUInt32LE(crc32(file.subarray(checksumBytes)));
@@ -63,7 +68,8 @@ function maybeRead(path: string): Buffer | undefined {
 function replace(path: string, contents: () => Buffer): void {
   const temporary = `${path}.${process.pid}`;
   try {
-    // This fails first in a folder that is read-only. Containers that share one may share a pid.
+    // In a read-only folder this fails before the cache is built. The file is created exclusively,
+    // because containers that share the folder may have the same pid.
     fs.writeFileSync(temporary, '', { flag: 'wx' });
     try {
       fs.writeFileSync(temporary, contents());
@@ -72,6 +78,6 @@ function replace(path: string, contents: () => Buffer): void {
       fs.rmSync(temporary, { force: true });
     }
   } catch {
-    // The next run compiles what it needs.
+    // Without a cache, the next run compiles what it needs.
   }
 }

@@ -95,7 +95,7 @@ async function runCommand(name: string | undefined, argv: readonly string[]): Pr
   }
 }
 
-/** The words that start no program. */
+/** Handles a first argument that starts no program: the version, the help or an unknown command. */
 function printAbout(name: string | undefined): number {
   switch (name) {
     case 'version':

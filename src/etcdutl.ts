@@ -130,7 +130,10 @@ async function run(line: CommandLine, streams: DbStreams): Promise<number> {
   }
 }
 
-/** An init container may defragment before the first start of etcd-ts, and must not fail then. */
+/**
+ * An init container may defragment Go etcd's data before the first start of etcd-ts. That must not
+ * fail, so the data is left as it is.
+ */
 async function defragment(
   dir: string,
   { err }: DbStreams,

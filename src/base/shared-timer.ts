@@ -15,11 +15,13 @@ type Timer = { readonly stepMs: number; readonly tasks: Set<Task>; readonly stop
 const timersByClock = new WeakMap<TimerClock, Set<Timer>>();
 
 /**
- * Like `clock.every`, for the few checks that last as long as a member. They share a timer where
- * one period is a multiple of another, so that an idle member wakes once for all of them.
+ * Like `clock.every`, for the few checks that run as long as a member does. Two checks share a
+ * timer if one period is a multiple of the other, so that an idle member wakes once for all of
+ * them.
  *
- * A run may be early or late by half of the shared timer's step, and the first by a whole one, so
- * this does not suit a timeout. A task that `isExact` shares only a timer of its own period.
+ * A run may be early or late by half of the shared timer's period, and the first run by a whole
+ * period, so do not use this for a timeout. A task with `isExact` shares a timer only if the
+ * periods are equal.
  */
 export function everyShared(
   clock: TimerClock,

@@ -23,7 +23,7 @@ export type Revision = {
   readonly revision: number;
   readonly changes: Changes;
   readonly atMs: number;
-  /** It was made before this connection. */
+  /** True if the revision was written before the feed made its current connection. */
   readonly isOld: boolean;
 };
 
@@ -38,9 +38,9 @@ type Arriving = { -readonly [Field in keyof ReceivedChange]: ReceivedChange[Fiel
 
 export type Position = {
   readonly revision: number;
-  /** That revision's changes, if they are known. */
+  /** The changes of `revision`, if they are known. */
   readonly changes: Changes | undefined;
-  /** False if that revision is to be delivered too. */
+  /** False if the consumer does not have `revision` yet, so that the feed must deliver it too. */
   readonly isStored: boolean;
   /** A time at which the cluster had no later revision; undefined if none is known. */
   readonly completeMs: number | undefined;
@@ -51,7 +51,7 @@ export class SeriesEnded extends Error {
   override readonly name = 'SeriesEnded';
   /** The cluster has no changes before this revision. */
   readonly compactRevision: number;
-  /** The cluster has other changes than were delivered. */
+  /** True if the cluster's changes differ from the changes that the feed has delivered. */
   readonly hasDiverged: boolean;
 
   constructor(reason: string, { compactRevision = 0, hasDiverged = false } = {}) {
@@ -67,9 +67,15 @@ export class ClusterReplaced extends Error {
 }
 
 export type FeedOptions = {
-  /** Connects to a different member than last time, if any, and refuses messages above `bytesMax`. */
+  /**
+   * Connects to a different member than last time, if there is one. The connection refuses messages
+   * that are larger than `bytesMax`.
+   */
   readonly connect: (bytesMax: number | undefined) => Promise<Connection>;
-  /** Returns the cluster's revision. Throws SeriesEnded if it may be in another history. */
+  /**
+   * Returns the cluster's revision. Throws SeriesEnded if the cluster may have another history than
+   * the feed has followed, for example after a restore.
+   */
   readonly recognise: (connection: Connection, revision: number) => Promise<number>;
   readonly clock: Clock;
   readonly stop: AbortSignal;
@@ -82,11 +88,20 @@ export type FeedOptions = {
 };
 
 const callMsMin = 10_000;
-/** A change is marked as late if the feed has not kept up for this long, or for two queries. */
+/**
+ * A change is marked as late if the feed has been behind for this long, or for two intervals of
+ * `askMs` if that is longer.
+ */
 const lateMsMin = 10_000;
-/** If the clock goes back by less, the feed's time only stands still for that long. */
+/**
+ * If the clock goes back by less than this, the feed's time stands still until the clock has caught
+ * up. A larger step back ends the series.
+ */
 const stepBackMsMax = 1_000;
-/** Bounds the wait for a silent watch: about ten minutes with the default. */
+/**
+ * How often the wait for a silent watch may double. With the default settings, the longest wait is
+ * about ten minutes.
+ */
 const doublingsMax = 6;
 const pauseMsFirst = 50;
 const pauseMsMax = 2_000;
@@ -96,16 +111,17 @@ const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 /**
  * Delivers all changes of a cluster in order, from any available member. A restored cluster reuses
- * revision numbers for different changes, so each connection recognises the cluster anew and
- * rereads the last known revision.
+ * revision numbers for different changes. So after each new connection the feed checks that the
+ * cluster still has the same history, and reads the last known revision again.
  */
 export class ChangeFeed {
   readonly #options: FeedOptions;
   #position: Position;
   #lastMs: number;
   /**
-   * The watches that were given up as silent since the feed last caught up. Each doubles the next
-   * one's time, because Go etcd sends nothing while it reads a backlog.
+   * The number of watches that were canceled for silence since the feed last caught up. Each of
+   * them doubles the time that the next watch gets, because Go etcd sends nothing while it reads a
+   * backlog.
    */
   #silences = 0;
   readonly #mode = new WatchMode();
@@ -142,22 +158,26 @@ export class ChangeFeed {
     }
   }
 
-  /** Returns if the connection's limit for a message is too low. */
+  /**
+   * Follows the cluster on one connection. Returns when the feed needs a connection with another
+   * limit on the size of a message.
+   */
   async *#followAt(connection: Connection): AsyncGenerator<FeedNews, void> {
     const { bytesMax } = this.#mode;
-    // Fragments cost etcd-ts nothing.
+    // The feed always asks etcd-ts for fragments, because they cost that server nothing.
     const isOurs = await isEtcdTs(connection, Math.max(callMsMin, this.#options.frozenMs));
     for (let isDue = true; isDue && bytesMax === this.#mode.bytesMax; )
       isDue = yield* this.#follow(connection, isOurs);
   }
 
-  /** Returns true if the mode has changed, so that another watch is due. */
+  /** Runs one watch. Returns true if the watch mode has changed, so that a new watch must start. */
   async *#follow(connection: Connection, isOurs: boolean): AsyncGenerator<FeedNews, boolean> {
     const { revision } = this.#position;
     const { clock, askMs, frozenMs } = this.#options;
     const answerMs = Math.max(callMsMin, frozenMs);
     const fragment = isOurs || this.#mode.cause !== undefined;
-    // Go etcd may need minutes for one fragment, and would begin anew for the next watch.
+    // Go etcd may need minutes to produce one fragment, and a new watch would start that work
+    // again.
     const isSlow = !isOurs && this.#mode.cause === 'size';
     const doublings = isSlow ? doublingsMax : Math.min(this.#silences, doublingsMax);
     const stream = await connection.stream(slicedWatch, Date.now() + answerMs);
@@ -228,7 +248,10 @@ export class ChangeFeed {
     }
   }
 
-  /** Passes responses on once they are known to be of this history, and to lack no deletions. */
+  /**
+   * Passes responses on once it is known that they belong to the feed's history, and that a
+   * compaction has removed no deletions from them.
+   */
   async *#verified(
     connection: Connection,
     responses: AsyncIterable<WatchResponse>,
@@ -236,14 +259,16 @@ export class ChangeFeed {
     let met: Meeting | undefined;
     let isInside = false;
     for await (const batch of inBatches(responses, bytesOf, batchBytesMax)) {
-      // Only now is it certain that the process which answers is the one that serves the watch.
+      // The cluster is checked only after the first response. Before that, the member could restart
+      // with other data between the check and the watch.
       met ??= {
         atMs: this.#nowMs(),
         revision: await this.#options.recognise(connection, this.revision),
         dropsDeletions: await dropsDeletions(connection),
       };
-      // The check costs a round trip, and that of the oldest response covers the later ones.
-      // The member has read the later fragments of a response together with its first.
+      // The check for a compaction costs a round trip, so only the oldest response is checked,
+      // which covers the later ones. A continuing fragment needs no check, because the member read
+      // it together with the first fragment of its response.
       const first = batch
         .filter((_, i) => !(batch[i - 1]?.fragment ?? isInside))
         .map(firstRevisionOf)
@@ -255,8 +280,9 @@ export class ChangeFeed {
   }
 
   /**
-   * Compares the last known revision with the member's, and delivers it if it is not stored. A
-   * compaction at just that revision may have removed its deletions.
+   * Compares the last known revision with the member's version of it, and delivers the revision if
+   * the consumer has not stored it. The member's version may lack deletions, because a compaction
+   * at exactly that revision may have removed them.
    */
   *#overlap(found: Changes, atMs: number): Iterable<FeedNews> {
     const { revision, changes, isStored } = this.#position;
@@ -286,7 +312,7 @@ export class ChangeFeed {
     return { kind: 'revision', revision, changes, atMs, isOld };
   }
 
-  /** Within a series time never goes back, so each time has one revision there. */
+  /** The feed's time never goes back within a series, so a time always selects one revision. */
   #nowMs(): number {
     const backMs = this.#lastMs - this.#options.clock.wallMs();
     if (backMs > stepBackMsMax) {
@@ -297,14 +323,17 @@ export class ChangeFeed {
   }
 }
 
-/** Revisions after this one were made after this time. */
+/** The cluster's revision when the feed connected. Later revisions were written after `atMs`. */
 type Meeting = {
   readonly revision: number;
   readonly atMs: number;
   readonly dropsDeletions: boolean;
 };
 
-/** Only etcd-ts knows this method. It may refuse the caller, who need not be root. */
+/**
+ * Only etcd-ts implements `Data.Origin`. The caller need not be root, so a refusal for lack of
+ * rights also shows that the server is etcd-ts.
+ */
 async function isEtcdTs(connection: Connection, answerMs: number): Promise<boolean> {
   try {
     await connection.call(methods.Data.Origin, {}, Date.now() + answerMs);
@@ -319,7 +348,7 @@ function firstRevisionOf({ events }: WatchResponse): number {
   return events[0]?.kv?.modRevision ?? 0;
 }
 
-/** About what a response takes in memory. */
+/** Estimates the memory that a response takes. */
 function bytesOf({ events }: WatchResponse): number {
   const objectBytes = 200;
   let bytes = objectBytes;
@@ -328,7 +357,7 @@ function bytesOf({ events }: WatchResponse): number {
   return bytes;
 }
 
-/** Before 3.5.18, a watch that is behind misses the deletions at the compacted revision. */
+/** In Go etcd before 3.5.18, a watch that is behind misses deletions at the compacted revision. */
 async function dropsDeletions(connection: Connection): Promise<boolean> {
   const { version } = await connection.call(methods.Maintenance.Status, {}, Date.now() + callMsMin);
   return version.localeCompare('3.5.18', 'en', { numeric: true }) < 0;
@@ -358,7 +387,10 @@ class Progress {
   #asked: { readonly revision: number; readonly atMs: number } | undefined;
   readonly #times: Times;
   #movedMs = 0;
-  /** The connection's count of bytes at the last response, and at the last sign of life. */
+  /**
+   * How many bytes the connection had received at the last response, and when the watch last showed
+   * progress.
+   */
   #bytes = { atResponse: 0, atLife: 0 };
   #isAsking = false;
   /** True while the feed waits for its consumer rather than for the member. */
@@ -374,7 +406,9 @@ class Progress {
     this.moved();
   }
 
-  /** What has arrived since the last response, with the answers to other calls. */
+  /**
+   * The bytes that have arrived since the last watch response, including answers to other calls.
+   */
   get unfinishedBytes(): number {
     return this.#connection.receivedBytes - this.#bytes.atResponse;
   }
@@ -385,7 +419,10 @@ class Progress {
     this.#bytes = { atResponse: receivedBytes, atLife: receivedBytes };
   }
 
-  /** A message that is arriving is no silence. More bytes than it can have belong to other calls. */
+  /**
+   * Returns how long the watch has been silent. The time while a large message arrives does not
+   * count. If more bytes have arrived than a message can have, they belong to other calls.
+   */
   #silentMs(): number {
     const nowMs = this.#times.clock.monotonicMs();
     const { receivedBytes } = this.#connection;

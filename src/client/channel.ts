@@ -43,11 +43,14 @@ export type CallOptions = {
 export const keepAliveMsMin = 10_000;
 
 /**
- * How much a server may send ahead over a long link. It allows 20 to 40 MB a second at a round trip
- * of 100 ms, where HTTP/2's default allows 0.6.
+ * The HTTP/2 flow control window, which is how much a server may send ahead. At a round trip of 100
+ * ms it allows 20 to 40 MB a second, where HTTP/2's default allows 0.6 MB.
  */
 export const windowBytes = 4 * 1024 * 1024;
-/** A link that carries this much between two looks is busy, with more than pings and short answers. */
+/**
+ * A connection counts as busy if it receives this much between two checks, which is more than pings
+ * and short answers make.
+ */
 export const busyBytesMin = 16 * 1024;
 const busyLookMs = 2_000;
 const silenceLookMs = 250;
@@ -55,8 +58,9 @@ const silenceLookMs = 250;
 const timerMsMax = 0x7fff_ffff;
 
 /**
- * Gives a channel a large window. On a slow link, pings and answers then wait behind a stream's
- * data, so the channel takes arriving bytes for life, as gRPC-Go does and grpc-js does not.
+ * Settings for a channel over a long distance, which gets a large flow control window. On a slow
+ * link, pings and answers then wait behind a stream's data. So the channel treats any arriving
+ * bytes as a sign that the server is alive, as gRPC-Go does and grpc-js does not.
  */
 export type LongLink = {
   readonly keepAliveMs: number;
@@ -78,7 +82,7 @@ export class Channel {
     this.#sockets = new ChannelSockets(link?.clock ?? systemClock);
     const wide = link && {
       'grpc-node.flow_control_window': windowBytes,
-      // grpc-js sends the pings, and `#began` judges the silence.
+      // grpc-js sends the pings, but `#began` decides when the server has been silent for too long.
       'grpc.keepalive_time_ms': link.keepAliveMs,
       'grpc.keepalive_timeout_ms': timerMsMax,
     };
@@ -180,7 +184,10 @@ export class Channel {
     return call;
   }
 
-  /** An answer that was sent by the deadline may be behind a whole window of a stream's data. */
+  /**
+   * Resolves when a call has missed its deadline. An answer that the server sent in time may be
+   * queued behind a whole window of a stream's data, so the wait goes on while that data arrives.
+   */
   async #overdue(clock: Clock, deadline: Deadline, answered: AbortSignal): Promise<void> {
     let seenBytes = this.receivedBytes;
     await clock.after(Math.max(0, deadline - clock.wallMs()), answered);

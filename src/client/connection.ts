@@ -23,7 +23,7 @@ import { type Endpoint, parseEndpoint } from './endpoint.ts';
 type Login = {
   readonly user: string;
   readonly password: string;
-  /** Gives the current password, once `password` has been refused. */
+  /** Returns the current password. It is called when the server has refused `password`. */
   readonly reload?: () => Promise<string | undefined>;
 };
 
@@ -51,7 +51,10 @@ const attemptPauseMs = 25;
 const otherEndpointMs = 100;
 const lastErrorMs = 50;
 const stepMs = 500;
-/** A token of this age is taken for valid, so a command that opens a stream logs in only once. */
+/**
+ * A token that is younger than this is assumed to be valid, so that a command that opens a stream
+ * logs in only once.
+ */
 const freshTokenMs = 1_000;
 /** Bounds a login for a call without a deadline, since other calls wait for it too. */
 const loginMsMax = 20_000;
@@ -88,7 +91,7 @@ export class Connection {
   readonly #channels: readonly Channel[];
   #current: Channel | undefined;
   #token: string | undefined;
-  /** Undefined if a token is given, or no password. */
+  /** Undefined if the settings have a token, or have no password. */
   readonly #login: Login | undefined;
   #loggingIn: Promise<void> | undefined;
   /** Counts the logins that have succeeded. */
@@ -182,7 +185,7 @@ export class Connection {
     return this.#login !== undefined && isTokenRefusal(details);
   }
 
-  /** All that has arrived, also of messages that are not complete yet. */
+  /** The number of bytes that have arrived, including those of incomplete messages. */
   get receivedBytes(): number {
     return this.#channels.reduce((sum, channel) => sum + channel.receivedBytes, 0);
   }
@@ -244,8 +247,9 @@ export class Connection {
   }
 
   /**
-   * Logs in for a call, again if the login gets no answer while the call has time. The login may
-   * outlast the call, so that calls with short deadlines get a token too.
+   * Logs in on behalf of a call, and repeats an unanswered login until the call's deadline. The
+   * login itself may outlast the call, so that later calls get a token even if all deadlines are
+   * short.
    */
   async #loginBy(deadline: Deadline): Promise<void> {
     const done = new AbortController();
@@ -262,7 +266,10 @@ export class Connection {
     await Promise.race([repeated(1), late]).finally(() => done.abort());
   }
 
-  /** A stream cannot be repeated once its caller has it, so it gets a new token, as in etcd's client. */
+  /**
+   * A stream cannot be retried once the caller has it. So the connection logs in again before it
+   * opens a stream, as etcd's client does.
+   */
   async #readyForStream(deadline: Deadline): Promise<Channel> {
     const isFresh = this.#clock.monotonicMs() - this.#loggedInMs < freshTokenMs;
     if (this.#login !== undefined && !isFresh) await this.#loginBy(deadline);
@@ -291,7 +298,8 @@ export class Connection {
   }
 
   async #mayRepeat(error: CallError, path: string, channel: Channel): Promise<boolean> {
-    // A user with a certificate needs no login for the new revision of users and roles.
+    // Users or roles changed during the call. A client that is identified by its certificate can
+    // simply retry, but a fixed token stays outdated.
     if (hasEtcdError(error, 'AuthOldRevision')) return this.#settings.token === undefined;
     const isLearner = hasEtcdError(error, 'NotSupportedForLearner');
     const isSafe = repeatable.has(path) || error.details === notSentMessage;
@@ -336,7 +344,10 @@ export class Connection {
   }
 }
 
-/** The TLS of one endpoint. Its scheme decides; without one the settings do. */
+/**
+ * Returns the TLS settings for one endpoint. The endpoint's scheme decides whether TLS is used. If
+ * it has no scheme, the connection's settings decide.
+ */
 function tlsFor({ security }: Endpoint, given: ClientTls | undefined): ClientTls | undefined {
   if (security === 'never') return undefined;
   return security === 'always' ? (given ?? { context: grpcTlsContext({}) }) : given;

@@ -12,7 +12,7 @@ export type Arguments = {
   readonly wantsHelp: boolean;
 };
 
-/** `message` is pflag's. A program with messages of its own makes them from the other fields. */
+/** `message` has pflag's wording. A program with its own wording uses the other fields. */
 type Reason =
   | { readonly kind: 'unknown'; readonly message: string }
   | { readonly kind: 'no-value' | 'bad-value'; readonly message: string; readonly flag: Flag };
@@ -45,8 +45,9 @@ export function readFlags(
 }
 
 /**
- * For programs that take flags only and copy none of etcd's: `operator`, `up` and `down`. A letter
- * stands alone there, so that `-failover` is not read as `-f ailover`.
+ * Reads the command line of `operator`, `up` and `down`, which take only flags and need not behave
+ * like a program of etcd. Short flags cannot be joined here, so that `-failover` is not read as
+ * `-f ailover`.
  */
 export function readOnlyFlags(
   known: readonly Flag[],

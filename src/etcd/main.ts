@@ -128,7 +128,10 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
   }
 }
 
-/** A rollout restarts the next member on this notice, so serving alone is not enough. */
+/**
+ * Tells systemd that the member is ready. A rolling restart moves on to the next member after this
+ * notice, so the member must also have rejoined the cluster, not only be serving.
+ */
 async function notifyOnceRejoined(member: RunningMember): Promise<void> {
   const socket = process.env['NOTIFY_SOCKET'];
   if (socket === undefined || socket === '') return;

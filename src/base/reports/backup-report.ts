@@ -14,7 +14,7 @@ export type BackupReport = {
   readonly failure?: { readonly at: BackupStage; readonly message: string };
 };
 
-/** Values from the note stored beside the snapshot. */
+/** These values come from the metadata file that is stored beside the snapshot. */
 export type ReportedBackup = {
   readonly name: string;
   readonly savedAt: string;
@@ -26,12 +26,15 @@ export type ReportedBackup = {
   readonly bytes: number;
   readonly sha256: string;
   readonly verifiedAt?: string;
-  /** How its hash compared with that of the members `comparedWith`; absent if it was not. */
+  /**
+   * Whether the backup's hash equals the hash of the members in `comparedWith`. The field is absent
+   * if the hashes were not compared.
+   */
   readonly comparison?: 'equal' | 'different';
   readonly comparedWith?: string;
   /** The file is `NAME.snapshot.zst.age`. */
   readonly isEncrypted?: true;
-  /** Its history, and all at the destination. */
+  /** The history that this backup belongs to, and all the histories at the destination. */
   readonly history?: string;
   readonly histories?: readonly HistorySummary[];
 };

@@ -11,9 +11,10 @@ export const limits = Object.freeze({
   /** etcd warns above this `--max-request-bytes`: one request then fills many raft messages. */
   requestBytesRecommended: 10 * 1024 * 1024,
   /**
-   * One call of a replica's follower. Its steps stay well below `commitApplyGapMax`. A revision of
-   * the source is one entry, so it may exceed `--max-request-bytes` up to this size. With
-   * `raftInflightBytesMax`, that stays within `peerStreamUnsentBytesMax`.
+   * Bounds one call by which a replica's follower replays changes. `stepsMax` stays well below
+   * `commitApplyGapMax`. A revision of the source is one entry, so it may exceed
+   * `--max-request-bytes`, up to `bytesMax`. That plus `raftInflightBytesMax` stays within
+   * `peerStreamUnsentBytesMax`.
    */
   replay: Object.freeze({ stepsMax: 1_000, bytesMax: 48 * 1024 * 1024, holdMsMax: 10_000 }),
   /** etcd's `--max-txn-ops`. */
@@ -49,7 +50,10 @@ export const limits = Object.freeze({
   /** Larger responses are converted to JSON in chunks of about the length below. */
   jsonAnswerBytesAtOnce: 512 * 1024,
   jsonChunkLength: 64 * 1024,
-  /** Larger messages are converted in their client's turn. */
+  /**
+   * Larger messages are converted to or from JSON through the scheduler, when it is their client's
+   * turn.
+   */
   jsonUnqueuedBytes: 16 * 1024,
   /** Larger responses are not decoded again for the slow-request log line. */
   timedResponseBytesMax: 4 * 1024 * 1024,
@@ -62,75 +66,111 @@ export const limits = Object.freeze({
   heldProposalsMax: 4_096,
   // sharing among clients
   sharing: Object.freeze({
-    /** Slices in one turn of the event loop. A request needs several turns. */
+    /**
+     * The time for slices of costly work in one turn of the event loop. It is short, because even a
+     * small request needs several turns.
+     */
     turnMs: 2,
     /** A longer slice is logged and counted. */
     longSliceMs: 50,
-    /** Jobs that wait for time, and for memory; about a kilobyte each. */
+    /** The number of jobs that may wait for time, and for memory. Each takes about a kilobyte. */
     waitingMax: 20_000,
-    /** A member's memory without any client, and the account under the lowest limit and none. */
+    /**
+     * `memberBytes` is a member's memory without any client. The other two are the least capacity
+     * of the memory account, and its capacity without a memory limit.
+     */
     memberBytes: 80 * 1024 * 1024,
     capacityBytesMin: 8 * 1024 * 1024,
     unlimitedBytes: 1024 * 1024 * 1024,
-    /** The capacity for arriving requests under any limit: several of the largest must fit. */
+    /**
+     * The least capacity for arriving requests, whatever the memory limit. Several of the largest
+     * requests must fit.
+     */
     arrivingBytesMin: 32 * 1024 * 1024,
-    /** A connection's share of the responses is never less. */
+    /** A connection's fair share of the memory for responses is never less than this. */
     ownBytes: 64 * 1024,
-    /** A response of this size does not wait behind the large ones of its connection. */
+    /** A response up to this size does not wait behind the large responses of its connection. */
     smallBytes: 4 * 1024,
-    /** Long responses that are built at once. Each holds its partial result and a pin. */
+    /**
+     * How many long responses are built at once. Each holds its partial result and a pinned view.
+     * The higher bounds are for a connection, and a host, that has no response being built.
+     */
     buildsMax: Object.freeze({ any: 4, firstOfConnection: 8, firstOfHost: 16 }),
     /** While work waits for memory, a response that is not read for this long may be ended. */
     stalledMs: 10_000,
-    /** Larger writes queue, so that a small one finds about `writesBytes` ahead of it. */
+    /**
+     * Writes larger than `costlyWriteBytes` queue before they are proposed, so that a small write
+     * finds at most about `writesBytes` ahead of it.
+     */
     costlyWriteBytes: 16 * 1024,
     writesBytes: 4 * 1024 * 1024,
   }),
-  /** The small writes that a prefix takes beyond its quota's size. */
+  /** The small writes that a prefix still accepts when it has reached its quota. */
   fullPrefix: Object.freeze({
-    /** The key and value of a new key with a lease, such as a lock's. */
+    /** The largest size of key and value for a new key with a lease, such as a lock. */
     leasedKeyBytesMax: 512,
     /**
-     * What an update may add. A kubelet deletes a pod only after it has stored its status, and the
-     * first status of a pod with one container adds 1.4 to 2 KiB.
+     * How much an update may add to a value. A kubelet deletes a pod only after it has stored the
+     * pod's status, and the first status of a pod with one container adds 1.4 to 2 KiB.
      */
     growthBytesMax: 4 * 1024,
-    /** What they may add in all: a share of the usage, so that it holds below a lowered size too. */
+    /**
+     * How much all small writes together may add. It is a share of the prefix's usage and not of
+     * its quota, so that it still suffices after the quota was lowered below the usage.
+     */
     allowanceShare: 0.1,
     allowanceBytesMin: 256 * 1024,
   }),
-  /** What each member takes in a second for a prefix whose history fills the store. */
+  /** How much each member accepts per second for a prefix whose history fills the store. */
   limitedHistory: Object.freeze({
     keyBytesMax: 4 * 1024,
-    /** Of the backend quota: 32 KiB of 2 GiB, or the leases of several hundred nodes. */
+    /**
+     * A share of the backend quota. That is 32 KiB of 2 GiB, enough to renew the Leases of several
+     * hundred nodes.
+     */
     backendShare: 2 ** -16,
     bytesMin: 16 * 1024,
-    /** Of the backend quota: what all prefixes may write to a nearly full store until they are counted. */
+    /**
+     * The share of the backend quota that all prefixes together may write to a nearly full store,
+     * until their usage has been counted.
+     */
     uncountedShare: 0.02,
   }),
   /** The threads for heavy reads. */
   threads: Object.freeze({
-    /** The event loop sends all that they read, and cannot keep up with more. */
+    /**
+     * The event loop sends everything that the threads read, and could not keep up with more
+     * threads.
+     */
     countMax: 3,
     /** Tasks that take turns on one thread. */
     slotsMax: 4,
-    /** A thread's heap, code and kept pages, and the share of the account that all may take. */
+    /**
+     * The memory of one thread (heap, code and kept pages), and the share of the memory account
+     * that all threads together may take.
+     */
     bytes: 24 * 1024 * 1024,
     accountShare: 1 / 12,
     /** A thread's slice in multiples of `readSlice`, and the time after which it ends anyway. */
     sliceScale: Object.freeze({ keys: 16, bytes: 2 }),
     sliceMs: 20,
-    /** Shorter lists past the cache, and smaller snapshots, are not worth a thread. */
+    /** Shorter lists that miss the cache, and smaller snapshots, are not worth a thread. */
     listSlicesMin: Object.freeze({ besideOthers: 2, alone: 64 }),
     snapshotBytesMin: 32 * 1024 * 1024,
     checkMs: 1_000,
     /** An idle thread ends before the process returns its free memory, which takes five seconds. */
     idleMs: 4_000,
-    /** A thread that owes a reply for this long has failed. None starts for `retryMs` then. */
+    /**
+     * A thread that has not replied for `silentMs` has failed. After a failure, no thread starts
+     * for `retryMs`.
+     */
     silentMs: 30_000,
     retryMs: 60_000,
   }),
-  /** What a client keeps open, as measured on Node.js 26 and rounded up. Keys come on top. */
+  /**
+   * The memory of each thing that a client keeps open, as measured on Node.js 26 and rounded up.
+   * The size of the keys is added to this.
+   */
   openBytes: Object.freeze({
     connection: 24 * 1024,
     tlsConnection: 64 * 1024,
@@ -147,8 +187,8 @@ export const limits = Object.freeze({
   /** etcd's MaxInflightMsgs. */
   raftInflightMessagesMax: 512,
   /**
-   * Bytes of entries on their way to one follower. It is below `peerStreamUnsentBytesMax`, so that
-   * a slow link drops none, which would have to be sent again.
+   * Bytes of entries in flight to one follower. It is below `peerStreamUnsentBytesMax`, so that no
+   * entries are dropped on a slow link and have to be sent again.
    */
   raftInflightBytesMax: 16 * 1024 * 1024,
   /** How long a new commit index waits for entries to piggyback on. */
@@ -165,7 +205,10 @@ export const limits = Object.freeze({
   applyChangesMax: 3_000,
   /** An entry that may visit more keys is applied in slices of this size. */
   applySliceKeysMax: 1_000,
-  /** Responses that are being read after their entries. Further entries read theirs as they go. */
+  /**
+   * The number of responses that may be read after their entries were applied. Beyond it, an entry
+   * reads its response while it is applied.
+   */
   lateAnswersMax: 64,
   /** Entries prefetched and applied at a time while pages have to be read from disk. */
   slowApplyEntries: Object.freeze({ min: 32, max: 256, quickMs: 20 }),
@@ -174,28 +217,32 @@ export const limits = Object.freeze({
   /** etcd's `--snapshot-catchup-entries`. */
   snapshotCatchUpEntries: 5_000,
   /**
-   * Entries kept in memory for a follower that is catching up: by entries, or by a snapshot, after
-   * which it needs every entry that follows.
+   * Entries kept in memory for a follower that is catching up from the log. That includes a
+   * follower that got a snapshot, which needs every entry after the snapshot.
    */
   snapshotHoldEntriesMax: 200_000,
   /** Applied entries kept in memory for slow followers; one further behind gets a snapshot. */
   logBytesMax: 64 * 1024 * 1024,
   /** Replaces `logBytesMax` for such a follower. */
   snapshotHoldBytesMax: 256 * 1024 * 1024,
-  /** etcd's hold of the log after a snapshot. Ours begins anew while the receiver catches up. */
+  /**
+   * How long etcd keeps the log after it has sent a snapshot. Here that time starts again for as
+   * long as the receiver is catching up.
+   */
   snapshotHoldMs: 30_000,
   /** The log in memory is cut in steps of this many entries, not entry by entry. */
   logCutEntries: 1_000,
   /**
-   * Entries that a member takes while it loads a snapshot. They wait in memory; it ignores further
-   * ones until it has loaded, and may then need another snapshot.
+   * The size of the entries that a member accepts while it loads a snapshot, which wait in memory.
+   * The member ignores further entries until the load ends, and may then need another snapshot.
    */
   loadBacklogBytesMax: 256 * 1024 * 1024,
   /** The pause after a member has failed to take two snapshots in a row; it doubles up to `max`. */
   snapshotRetryMs: Object.freeze({ min: 250, max: 4_000 }),
   /**
-   * A snapshot must leave `spareBytes` of the volume, a WAL segment; that is checked after every
-   * `stepBytes`. After a refusal, more are refused unread for `refusedMs` unless room grows.
+   * A received snapshot must leave `spareBytes` of the volume free, which is one WAL segment. That
+   * is checked after every `stepBytes`. After a refusal, further snapshots are refused without
+   * being read for `refusedMs`, unless the free space grows.
    */
   snapshotRoom: Object.freeze({ spareBytes: 16_000_000, stepBytes: 4_000_000, refusedMs: 60_000 }),
   /** Committed changes that are worth a sync before the next checkpoint. */
@@ -204,9 +251,10 @@ export const limits = Object.freeze({
   checkpointGrowthBytesMax: 64 * 1024 * 1024,
   // pending writes
   /**
-   * Pending bytes that start a commit. History fills its pages in any commit, so a small one saves
-   * memory. The more keys a commit has, the more of them share a page. One transaction of lmdb
-   * takes `partChangesMax` changes, each of which may copy a page into memory.
+   * The pending bytes that start a commit. The history fills whole pages in a commit of any size,
+   * so its bound is small, which saves memory. The keys have a larger bound, because the more keys
+   * a commit has, the more of them share a page. One transaction of lmdb takes at most
+   * `partChangesMax` changes, each of which may copy a page into memory.
    */
   commit: Object.freeze({
     historyBytes: 1024 * 1024,
@@ -219,7 +267,10 @@ export const limits = Object.freeze({
   pendingWriteMs: 2_000,
   /** Cache of recently committed or read records, served without going to lmdb. */
   readCacheBytesMax: 9 * 1024 * 1024,
-  /** A hit saves microseconds, so fewer lookups in five seconds are not worth that memory. */
+  /**
+   * A cache hit saves only microseconds. With fewer lookups than this in five seconds, the cache is
+   * not worth its memory.
+   */
   readCacheLookupsMin: 2_500,
   /**
    * Read views pinned at once by snapshots, hashes and long lists. lmdb's reader table has a fixed
@@ -238,8 +289,8 @@ export const limits = Object.freeze({
    */
   readSlice: Object.freeze({ keysMax: 1_000, bytesMax: 1024 * 1024 }),
   /**
-   * Reads that a prefetch has under way. A write of the log may queue behind them, so there are
-   * only as many as the disk serves in `quickMs`.
+   * The number of reads that a prefetch has in flight. A WAL write may queue behind them, so there
+   * are only as many as the disk serves in `quickMs`.
    */
   diskReadBatch: Object.freeze({ min: 4, max: 256, quickMs: 10 }),
   /** Keys of gets that are prefetched together. */
@@ -249,9 +300,9 @@ export const limits = Object.freeze({
   slowHistoryStep: Object.freeze({ entriesMax: 512, bytesMax: 2 * 1024 * 1024 }),
   /** What a defragmentation copies in one turn of the event loop, and prefetches for the next. */
   copyStep: Object.freeze({ entriesMax: 4_096, bytesMax: 1024 * 1024 }),
-  /** Keys that a read begins with while pages have to be read from disk. */
+  /** The number of keys in the first slice of a read while pages have to be read from disk. */
   slowReadKeysMax: 16,
-  /** A long list takes more at a time while the disk delivers them quickly. */
+  /** The keys per slice of a long list from disk. The number grows while the disk is quick. */
   slowListKeys: Object.freeze({ min: 16, max: 512, quickMs: 20 }),
   /**
    * The store counts as disk-bound for up to `keptMs` after a sample with `faultsMin` faults. If it
@@ -305,11 +356,15 @@ export const limits = Object.freeze({
    */
   passwordHashesMax: 2,
   /**
-   * Passwords queued for a check, each counted once for every KiB that it begins; further requests
-   * are rejected. It holds a crowd that logs in together while the first check runs.
+   * Passwords that may wait for a check. A long password counts once for every started KiB. Further
+   * requests are rejected. The queue is large enough for a crowd of clients that log in together
+   * while the first check runs.
    */
   passwordHashesQueuedMax: 4_096,
-  /** Users whose right password needs no second bcrypt, and for how long. */
+  /**
+   * How many verified passwords are remembered, so that a login needs no second bcrypt, and for how
+   * long.
+   */
   verifiedPasswordsMax: 10_000,
   verifiedPasswordMs: 5 * 60_000,
   // watches
@@ -377,7 +432,7 @@ export const limits = Object.freeze({
   peerSnapshotAnswerMs: 300_000,
   /**
    * The interval between round-trip probes of each peer. At etcd's 4 s an idle connection is
-   * closed, so a probe that came late would pay for a TLS handshake, and report it as the trip.
+   * closed, so a late probe would need a TLS handshake, and report that as the round-trip time.
    */
   peerProbeMs: 3_750,
   /** etcd's read and write deadline on a peer connection, milliseconds. */
@@ -391,9 +446,15 @@ export const limits = Object.freeze({
   walFormerSegmentBytes: 64_000_000,
   /** etcd's `--max-wals`: obsolete segments kept for inspection. */
   walSegmentsKeptDefault: 5,
-  /** Zeros per fsync when preallocating a segment, unless appends outrun it; they wait for each. */
+  /**
+   * How many zeros are written per fsync when a segment is preallocated, unless appends outrun the
+   * zeros. An append may have to wait for one such step.
+   */
   walFillStepBytes: 512 * 1024,
-  /** From this average size of its writes on, the log lets a segment grow instead of filling it. */
+  /**
+   * If its writes average at least this size, the WAL lets a segment grow instead of filling it
+   * with zeros first.
+   */
   walLargeWriteBytes: 256 * 1024,
   /** Appends waiting for the disk. Consensus awaits each, so more indicate a bug and fail. */
   walWaitingAppendsMax: 10_000,
@@ -492,8 +553,8 @@ export const limits = Object.freeze({
    */
   http2UnreadBytesMax: 64 * 1024 * 1024,
   /**
-   * The response of a write cannot wait for memory. While the account is full, it is dropped if its
-   * connection has left this much of such responses unread.
+   * The response of a write cannot wait for memory. While the memory account is full, such a
+   * response is dropped if its connection already has this many bytes of them unread.
    */
   http2UnreadAnswersBytes: 4 * 1024 * 1024,
   /** Bytes queued on one stream before its writer gets backpressure. */
@@ -511,8 +572,9 @@ export const limits = Object.freeze({
   http2StalledBytes: 1024 * 1024,
   http2StalledMs: 300_000,
   /**
-   * Streams that the peer resets unanswered within `http2RapidResetMs`, or that break the protocol.
-   * A member that was paused reads calls together with their timeouts, so the burst is large.
+   * The rate of streams that the peer resets unanswered within `http2RapidResetMs`, or that break
+   * the protocol. The burst is large, because a member that was paused reads many calls together
+   * with their cancellations.
    */
   http2Resets: { burst: 20_000, perSecond: 1_000 },
   http2RapidResetMs: 10,

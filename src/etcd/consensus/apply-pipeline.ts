@@ -47,14 +47,18 @@ type PipelineOptions = {
   readonly timing: RequestTiming;
 };
 
-/** A slower slice, as on a store that waits for its disk, halves the next one. */
+/**
+ * If a slice of a long entry takes longer than this, for example because the store waits for its
+ * disk, the next slice gets half as many keys.
+ */
 const SLICE_MS = 8;
 
 /**
- * Committed entries → state machine → waiting callers → watchers, in that order and within one
- * call. The applier stores the applied index in the transaction that holds the entries' effects, so
- * after a crash anywhere in here an entry is either entirely applied or applied again from the log.
- * A long entry takes many turns of the event loop, and all of this happens in its last.
+ * Applies committed entries to the state, answers the waiting callers and notifies the watchers, in
+ * that order and within one call. The applier stores the applied index in the transaction that
+ * holds the entries' effects, so after a crash anywhere in here an entry is either entirely applied
+ * or applied again from the log. A long entry is applied over many turns of the event loop, and its
+ * caller and watchers are told in the last turn.
  */
 export class ApplyPipeline implements StateMachine {
   slices = 0;
@@ -100,7 +104,8 @@ export class ApplyPipeline implements StateMachine {
   async #applyLong(entry: Entry, nowMs: number): Promise<number> {
     const { state, proposals, hub, clock, turns, timing, scheduler, sliceKeysMax } = this.#options;
     const { applier, backend } = state.current;
-    // Checkpoints and snapshots that have waited for the last long entry begin in this turn.
+    // Yield first, so that checkpoints and snapshots that waited for the previous long entry can
+    // begin before this one does.
     await turns.yieldToLoop();
     const long = applier.beginLong(entry, {
       isAwaited: (requestId) => proposals.isAwaited(requestId),
@@ -198,7 +203,10 @@ export class ApplyPipeline implements StateMachine {
   }
 }
 
-/** The client must not take the failure of a read for a refusal of its write. */
+/**
+ * The write has been applied, and only reading its response has failed. The error must not make the
+ * client think that the write was refused.
+ */
 function afterWrite(error: unknown): unknown {
   if (error instanceof MemoryLimitError) return error.wordedFor('write');
   if (error instanceof DamageError) return error.afterWrite();

@@ -15,7 +15,7 @@ export interface Caller<T> {
   failed(error: unknown): void;
   /** Called when a wait begins, with the work to cancel if the caller goes away. */
   waitsFor(work: Cancelable): void;
-  /** Who pays if the request turns out to be costly. */
+  /** The client that is charged if the request turns out to be costly. */
   readonly client?: Client;
 }
 

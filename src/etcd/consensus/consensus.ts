@@ -33,7 +33,9 @@ export type ConsensusStatus = {
   readonly millisSinceLeaderHeard: number;
 };
 
-/** A member has been unable to serve for longer than an election takes. */
+/**
+ * Says why, and for how long, a member has been unable to serve for longer than an election takes.
+ */
 export type Outage = {
   readonly cause: OutageCause;
   readonly forMs: number;
@@ -52,7 +54,10 @@ export interface Health {
   readonly isInDoubt: boolean;
   /** True if entries are not being applied, for whatever reason. */
   readonly isStalled: boolean;
-  /** True for a moment after the start or the last leader's message: one is probably on its way. */
+  /**
+   * True for a short time after the start or after a leader's last message, when a new leader is
+   * probably about to be elected.
+   */
   readonly expectsLeader: boolean;
   /** Grows while a quorum commits entries that this member cannot sync or acknowledge. */
   readonly missedCommits: number;
@@ -64,7 +69,7 @@ export type ForgetLeaderRequest = {
   readonly campaign: boolean;
 };
 
-/** What a member did about a request to forget its leader; see docs/adr on failover. */
+/** What a member did about a request to forget its leader; see docs/adr/0008-failover.md. */
 export type ForgetLeaderOutcome = {
   readonly did: 'forgotten' | 'already-leaderless' | 'no-longer-so' | 'is-leader';
   readonly campaigning: boolean;
@@ -85,8 +90,8 @@ export interface Consensus {
   /** While this is set, it is thrown at every request that needs the leader or the log. */
   readonly refusal: OutageError | undefined;
   /**
-   * Sets or clears `refusal`. Waiting requests fail too, with a timeout if they may take effect,
-   * unless the outage is `Damaged`, in which they still complete.
+   * Sets or clears `refusal`. Waiting requests fail too, and those that may still take effect get a
+   * timeout instead of the refusal. If the outage is `Damaged`, waiting requests still complete.
    */
   refuse(refusal: OutageError | undefined): void;
   /**

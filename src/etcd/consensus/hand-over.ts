@@ -12,22 +12,29 @@ type HandOverParts = {
   readonly log: Log;
 };
 
-/** In election timeouts. The gap between a damaged leader's attempts doubles up to this. */
+/** The gap between a damaged leader's attempts doubles up to this many election timeouts. */
 const DAMAGE_GAP_MAX = 16;
 
 /**
- * Makes a leader transfer its leadership when it has fallen behind the quorum, or has a damaged
- * store, from which it can send no snapshot. Its heartbeats go on, so no follower would campaign.
+ * Makes a leader transfer its leadership when it has fallen behind the quorum, or when its store is
+ * damaged, so that it cannot send a snapshot. Such a leader still sends heartbeats, so no follower
+ * would campaign by itself.
  */
 export class HandOver {
   readonly #parts: HandOverParts;
   readonly #health: MemberHealth;
-  /** The attempts in this stall. */
+  /** The number of transfers that were attempted during the current stall. */
   #attempts = 0;
-  /** The attempts because of damage since this member was elected, and the time until the next. */
+  /**
+   * The number of transfers attempted for damage since this member was elected, and the time until
+   * the next attempt.
+   */
   #damageAttempts = 0;
   #damageGapMs = 0;
-  /** It outlasts a term, or two damaged members could choose each other forever. */
+  /**
+   * Chooses the next target. It is not reset with the term, because two damaged members could then
+   * choose each other forever.
+   */
   #damageTurn = 0;
 
   constructor(parts: HandOverParts, health: MemberHealth) {
@@ -36,8 +43,9 @@ export class HandOver {
   }
 
   /**
-   * Called after the health's tick. A transfer holds all writes for up to an election timeout, so
-   * attempts leave a gap. They take turns, because a voter may decline.
+   * Called after `MemberHealth.tick`. A transfer holds up all writes for up to an election timeout,
+   * so there is a gap between attempts. Each attempt chooses the next target, because a voter may
+   * decline.
    */
   tick(): void {
     const { behindMs, substitutes } = this.#health;
@@ -46,7 +54,8 @@ export class HandOver {
     this.#damageGapMs -= heartbeatMs;
     if (raft.role !== 'leader') {
       this.#damageAttempts = 0;
-      // A new leader waits for fresh answers, because the last one may have left in order to stop.
+      // A new leader waits for fresh answers from its peers, because the previous leader may have
+      // handed over in order to stop.
       this.#damageGapMs = electionTimeoutMs / 2;
     } else if (substitutes.length > 0) this.#leaveDamaged(substitutes);
     else if (this.#holdsUpQuorum()) this.#leaveDamaged(this.#votersAhead());
@@ -63,7 +72,10 @@ export class HandOver {
     return raft.confState().voters.some((id) => this.#matchOf(id) + 1 < raft.firstIndex);
   }
 
-  /** A substitute has no finding, so a cluster that works never passes leadership back and forth. */
+  /**
+   * Transfers the leadership away from a damaged store. A substitute has found no damage, so a
+   * working cluster never passes the leadership back and forth.
+   */
   #leaveDamaged(candidates: readonly bigint[]): void {
     const { raft, electionTimeoutMs, log } = this.#parts;
     if (this.#damageGapMs > 0 || candidates.length === 0) return;

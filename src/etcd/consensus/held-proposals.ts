@@ -5,9 +5,10 @@ import { limits } from '../config/limits.ts';
  * Holds forwarded proposals that arrive during a leadership transfer or an election. Raft would
  * drop them, and their callers would time out. Their number is bounded.
  *
- * A proposal that names its term waits for an aborted transfer, and raft discards it when the term
- * ends. One from Go etcd or an earlier release names none, and goes on to the next leader. Its age
- * is bounded instead, so that it does not surface long after its caller has given up.
+ * A proposal that names its term is useful only if the transfer is aborted, and raft discards it
+ * when the term ends. A proposal from Go etcd or an earlier release names no term, and goes on to
+ * the next leader. Its age is bounded instead, so that it is not applied long after its caller has
+ * given up.
  */
 export class HeldProposals {
   readonly #holdMs: number;

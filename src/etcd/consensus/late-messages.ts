@@ -3,8 +3,9 @@ import { limits } from '../config/limits.ts';
 import type { Raft } from './raft/raft.ts';
 
 /**
- * Times the messages that a leader holds back because they are seldom needed. A timer ends as soon
- * as its message is needless, so that it wakes no member (docs/adr/0033-fewer-messages.md).
+ * Runs the timers for messages that a leader holds back because they are seldom needed. A timer is
+ * stopped as soon as its message is no longer needed, so that it wakes no member
+ * (docs/adr/0033-fewer-messages.md).
  */
 export class LateMessages {
   readonly #raft: Raft;

@@ -30,7 +30,7 @@ type Followed = {
   heartbeatMs: number | undefined;
   /** The time since `heardMs` in which this member did not run, and so could not hear. */
   stalledMs: number;
-  /** The suspicion timeout that it asks for; infinite if it does not ask. */
+  /** The suspicion timeout that the leader asks for, or infinity if it asks for none. */
   askedMs: number;
   refusedMs: number;
   suspectedOf: SuspicionReason | undefined;
@@ -41,13 +41,14 @@ const CHECKS_PER_HEARTBEAT = 10;
 const OVERDUE_HEARTBEATS = 1.25;
 
 /**
- * `--fast-failover`: gathers this member's own evidence that its leader is dead, and tells raft.
+ * Implements `--fast-failover`. It gathers this member's own evidence that the leader is dead, and
+ * tells raft.
  *
- * Silence counts only against a leader whose heartbeats state the timeout that it needs. Go etcd
- * sends no heartbeats while it waits for its disk, and only the leader knows its CPU limit.
+ * Silence counts as evidence only if the leader's heartbeats state the timeout that it needs. Go
+ * etcd sends no heartbeats while it waits for its disk, and only the leader knows its CPU limit.
  */
 export class LeaderFailureDetector {
-  /** For metrics: suspicions, and those of them that an election followed. */
+  /** For metrics: the number of suspicions, and of those that were followed by an election. */
   readonly suspected = { refused: 0, silent: 0 };
   readonly forgotten = { refused: 0, silent: 0 };
   readonly #options: FailureDetectorOptions;
@@ -56,7 +57,7 @@ export class LeaderFailureDetector {
   /** The last leader that was replaced for its silence. */
   #deposed: Followed | undefined;
   #tickMs: number | undefined;
-  /** This member's next tick or check is due at this time. Any later, it has stalled. */
+  /** When this member's next tick or check is due. If it runs later, this member has stalled. */
   #dueMs: number;
   #isChecking = false;
 
@@ -84,7 +85,8 @@ export class LeaderFailureDetector {
     this.#leader ??= followed(id, term, nowMs);
     const leader = this.#leader;
     const silentMs = silenceOf(leader, nowMs);
-    // A longer silence that cost the leader nothing was this member's bad link.
+    // A silence beyond the leader's own timeout that led to no election was not a pause of the
+    // leader, but this member's bad link.
     const isPause = silentMs > this.#options.heartbeatMs && silentMs < leader.askedMs;
     if (isPause && Number.isFinite(leader.askedMs)) this.#timeout.sawPause(silentMs, nowMs);
     if (type === MessageType.MsgHeartbeat) {
@@ -188,7 +190,10 @@ export class LeaderFailureDetector {
     this.#options.log.warn('forgot the suspected leader: an election has begun', fields);
   }
 
-  /** A leader that is back so soon had only paused. The next such pause causes no election. */
+  /**
+   * A deposed leader that is back so soon had only paused. The timeout grows, so that the next such
+   * pause causes no election.
+   */
   #learnFromDeposed({ heardMs }: Followed): void {
     const nowMs = this.#options.clock.monotonicMs();
     this.#timeout.sawPause(nowMs - heardMs, nowMs);

@@ -1,12 +1,13 @@
 /** A leader that handled a tick within this many heartbeats counts as active (etcd issue 15247). */
 const AWAKE_HEARTBEATS = 3;
-/** What is left of the election timeout for the time that an answer spends on its way. */
+/** The part of the election timeout that is set aside for the time that an answer travels. */
 const MARGIN_HEARTBEATS = 2;
 
 /**
  * Tells whether a leader may renew leases without asking a quorum. A new leader extends all leases
- * by one election timeout, and ForgetLeader can elect it at once. So the old one must stop within
- * that time of its last contact with a quorum, although it takes up to twice as long to step down.
+ * by one election timeout, and ForgetLeader can get it elected at once. So the old leader must stop
+ * renewing within one election timeout of its last contact with a quorum, although it takes up to
+ * twice as long to step down.
  */
 export class LeaderLease {
   readonly #awakeMs: number;
@@ -14,9 +15,11 @@ export class LeaderLease {
   #tickMs: number;
   /** A quorum has answered after this time. */
   #heardMs: number;
-  /** The answers that count next have come after this time. */
+  /** When the count of answers was last reset. The next quorum that is heard has answered later. */
   #listeningMs: number;
-  /** The end of the last pause. Answers that are read after it may have come before it. */
+  /**
+   * The end of the process's last pause. Answers that are read after a pause may be older than it.
+   */
   #pausedMs = Number.NEGATIVE_INFINITY;
   #confirmedMs = Number.NEGATIVE_INFINITY;
 

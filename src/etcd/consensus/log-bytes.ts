@@ -1,8 +1,9 @@
 import type { Entry } from '../../proto/generated/raftpb.ts';
 
 /**
- * Bytes of the applied entries that raft still keeps in memory, batch by batch. etcd bounds its log
- * in memory by a number of entries only: a few thousand large values would fill a container.
+ * Counts the bytes of the applied entries that raft still keeps in memory, batch by batch. etcd
+ * bounds its log in memory only by the number of entries, but a few thousand large values would
+ * fill a container.
  */
 export class LogBytes {
   #batches: { readonly lastIndex: number; readonly bytes: number }[] = [];
@@ -18,7 +19,10 @@ export class LogBytes {
     this.#total += bytes;
   }
 
-  /** The index to trim to so that `bytesMax` remain, but not beyond `indexMax`; 0 for no trim. */
+  /**
+   * Returns the index up to which the log must be cut so that `bytesMax` remain, but no index
+   * beyond `indexMax`. Returns 0 if nothing needs to be cut.
+   */
   cutFor(bytesMax: number, indexMax = Infinity): number {
     let index = 0;
     let total = this.#total;

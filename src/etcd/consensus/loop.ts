@@ -102,7 +102,7 @@ export class ConsensusLoop implements Consensus {
   readonly clusterId: bigint;
   readonly #options: LoopOptions;
   readonly #readIndex: ReadIndex;
-  /** Rounds that only ask a quorum who leads, and wait for no entry. */
+  /** ReadIndex rounds that only confirm the leadership with a quorum, and do not wait for apply. */
   readonly #confirmations: ReadIndex;
   readonly #rounds: readonly ReadIndex[];
   /** For metrics: the number of late ticks while leading. */
@@ -127,7 +127,10 @@ export class ConsensusLoop implements Consensus {
   #driving = false;
   #awaitsRoom = false;
   #appending: Promise<void> | undefined;
-  /** The last long entry. The state is neither replaced nor closed before it ends. */
+  /**
+   * Resolves when the latest long entry is applied. The state must not be replaced or closed before
+   * that.
+   */
   #applying: Promise<unknown> | undefined;
   readonly #handOver: HandOver;
   #stopTicks: (() => void) | undefined;
@@ -208,7 +211,9 @@ export class ConsensusLoop implements Consensus {
     this.#readIndex.failAll(refusal);
   }
 
-  /** Lets ticks pass at once; see raft's advanceTicks. */
+  /**
+   * Advances raft's clock by `count` ticks at once, if no leader is known; see `Raft.advanceTicks`.
+   */
   advanceTicks(count: number): void {
     if (this.#options.raft.lead !== 0n) return;
     this.#handIn(() => this.#options.raft.advanceTicks(count));
@@ -297,7 +302,10 @@ export class ConsensusLoop implements Consensus {
     this.#enqueue(request, caller, decoded);
   }
 
-  /** As `propose`, but also during a drain: for the member's own clean-up after its clients. */
+  /**
+   * Like `propose`, but it also works while the member drains. The member uses it to clean up after
+   * its clients.
+   */
   proposeOwn(request: InternalRaftRequestInit): Promise<Answer> {
     if (this.#refusing) return Promise.reject(new EtcdError('Stopped'));
     return callAsPromise(undefined, (caller) => this.#enqueue(request, caller));
@@ -307,7 +315,8 @@ export class ConsensusLoop implements Consensus {
     const requestId = this.#options.proposals.nextRequestId();
     const bytes = decoded ? encodeAnonymous(decoded, requestId) : encodeEntry(request, requestId);
     const { proposals, requestBytesMax } = this.#options;
-    // The transport has limited a replay, which may be as large as a revision of the source.
+    // A replica's replay may be as large as a whole revision of the source, so only the transport
+    // limits its size.
     if (bytes.length > requestBytesMax && !request.replay) throw proposals.tooLarge(request);
     this.#queue.add(proposals.wait(requestId, caller, request, bytes, decoded));
     this.#schedule();
@@ -403,10 +412,11 @@ export class ConsensusLoop implements Consensus {
     if (term !== request.term || (follows && lead !== request.leaderId)) {
       return { did: 'no-longer-so', campaigning: false };
     }
-    // The caller's candidate may have the shorter log by now. A suspecting member then stands.
+    // The candidate that the caller has chosen may have a shorter log by now, and lose. This member
+    // therefore suspects the leader, so that it can stand for election itself in that case.
     if (this.failureDetector !== undefined) this.#options.raft.suspectLeader();
     if (follows) this.#options.raft.forgetLeader();
-    // Refused for a learner, and while a conf change is committed but not applied.
+    // Raft refuses to campaign on a learner, and while a conf change is committed but not applied.
     if (request.campaign) this.#options.raft.campaign();
     const campaigning = request.campaign && this.#options.raft.role !== 'follower';
     this.#drive();
@@ -427,7 +437,8 @@ export class ConsensusLoop implements Consensus {
     const askedMs = this.#options.clock.monotonicMs();
     if (this.hasLeaderLease(askedMs)) return true;
     try {
-      // A renewal must not wait behind a long entry, which can outlast its lease.
+      // This round does not wait for apply. A lease renewal must not wait behind a long entry,
+      // which can take longer than the lease's TTL.
       await callAsPromise<void>(signal, (caller) => this.#join(this.#confirmations, caller));
     } catch {
       return false;
@@ -450,7 +461,10 @@ export class ConsensusLoop implements Consensus {
     return [...voters, ...learners].filter((id) => id !== this.memberId && !isHeard(id));
   }
 
-  /** Called when a term's first entry is applied. What earlier leaders still had is lost. */
+  /**
+   * Called when a term's first entry is applied. Proposals and reads that were sent to an earlier
+   * leader and are still unanswered are lost by then, so they are sent again.
+   */
   leaderEntryApplied(term: number): void {
     for (const rounds of this.#rounds) rounds.askAgain();
     this.#queue.requeueLost(term);
@@ -549,7 +563,7 @@ export class ConsensusLoop implements Consensus {
   }
 
   #perform(ready: Ready): void {
-    // Peers and the disk go first: in an election, every write waits for them.
+    // Send and append first, because during an election every write waits for these two steps.
     if (ready.send.length > 0) this.#send(ready.send);
     if (ready.append !== undefined) this.#append(ready.append);
     for (const note of ready.notes) this.#options.log.info(note);
@@ -611,7 +625,7 @@ export class ConsensusLoop implements Consensus {
     });
   }
 
-  /** Applies `batch`, the start of `entries`, as far as the state machine takes it. */
+  /** Applies `batch`, which is the start of `entries`. The state machine may apply only a part. */
   #applyBatch(batch: readonly Entry[], entries: readonly Entry[]): void {
     const index = this.#options.machine.apply(batch);
     if (typeof index === 'number') return this.#applied(index, batch, entries);
@@ -629,7 +643,10 @@ export class ConsensusLoop implements Consensus {
     else this.#resumeApply(turns.yieldToLoop(), rest, () => this.#applyRest(rest));
   }
 
-  /** Waits for room first: a few large deletions together could exceed the memory limit. */
+  /**
+   * Waits until the state machine has room, because a few large deletions together could exceed the
+   * memory limit.
+   */
   #applyRest(entries: readonly Entry[]): void {
     const room = this.#options.machine.room();
     if (room === undefined) this.#apply(entries);

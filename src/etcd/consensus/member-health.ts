@@ -15,44 +15,57 @@ type HealthParts = {
 /** What a leader has seen of another voter's log. */
 type FollowerLog = { readonly match: number; readonly stallMs: number; hasAnswered: boolean };
 
-/** In election timeouts. Every follower of a dead leader has asked for votes by then. */
+/**
+ * Without a leader for this many election timeouts, the member reports an outage. Every follower of
+ * a dead leader has asked for votes by then.
+ */
 const OUTAGE_ELECTIONS = 2;
-/** An election that peers take part in also gets the time for a split vote. */
+/** If peers are taking part in an election, the member waits longer, to allow for a split vote. */
 const VOTING_ELECTIONS = 5;
 /** A log or a quorum may stall for this share of the time before it counts as slow. */
 const USUAL_STALL_SHARE = 0.05;
-/** A saturated disk's next stall, as after a compaction, can be longer than all earlier ones. */
+/**
+ * The member's patience grows by this multiple of recent stalls. On a saturated disk the next
+ * stall, for example after a compaction, can be longer than all earlier ones.
+ */
 const STALL_FACTOR = 4;
 
 /**
- * Says whether this member can serve, why not, and since when. It only reads raft and the applied
- * index, and it says nothing about the other members: they may be no better off. A damaged store is
- * the exception: it fails only some calls, so it is an outage only while another voter serves.
+ * Says whether this member can serve, why not, and since when. It reads only raft and the applied
+ * index, and says nothing about the other members, which may be no better off. A damaged store is
+ * the exception. Damage fails only some calls, so it counts as an outage only while another voter
+ * can serve.
  *
  * All times are counted in ticks, so that a pause of the whole process does not count.
  */
 export class MemberHealth implements Health {
   missedCommits = 0;
-  /** Whether this member has a finding of damage. `DamageOutage` sets it, and `substitutes`. */
+  /**
+   * Whether this member has found damage in its store. `DamageOutage` sets this and `substitutes`.
+   */
   isDamaged = false;
-  /** The voters that serve while this member has a finding. */
+  /** The other voters that can serve while this member's store is damaged. */
   substitutes: readonly bigint[] = [];
   readonly #parts: HealthParts;
   #progress = 0;
   #lastIndex = 0;
   #stableIndex = 0;
   #quorumCommit = 0;
-  /** The highest commit index that a leader has named. Raft's own stops at the end of its log. */
+  /**
+   * The highest commit index that a leader has sent. Raft's own commit index stops at the end of
+   * this member's log.
+   */
   #heardCommit = 0;
   /** How long entries have waited without any being applied. */
   #waitingMs = 0;
-  /** The part of that time in which a quorum had committed some of them. */
+  /** The part of `#waitingMs` during which a quorum had already committed some of those entries. */
   #behindMs = 0;
   /** How long entries have waited without any reaching this member's disk. */
   #unsyncedMs = 0;
   /**
-   * How long commits, or the log of each follower, have recently stalled beyond the usual. This
-   * member's log then gets more time: where all disks are saturated, no member does better.
+   * How long commits, or the logs of all followers, have recently stalled beyond the usual. This
+   * member's log then gets more time, because no other member does better if all disks are
+   * saturated.
    */
   #quorumStallMs = 0;
   #followers = new Map<bigint, FollowerLog>();
@@ -87,7 +100,7 @@ export class MemberHealth implements Health {
       const cause = this.awaitsLog ? 'LogStalled' : 'ApplyStalled';
       return { cause, forMs: Math.max(this.#behindMs, this.#waitingMs), blocksReads: true };
     }
-    // No quorum is ahead, so this member has all that is committed. Its writes time out.
+    // A quorum has committed nothing more, so this member can serve reads. Only writes time out.
     if (this.#waitingMs < requestTimeoutMs) return undefined;
     const cause = this.#unsyncedMs >= requestTimeoutMs / 2 ? 'LogStalled' : 'CommitStalled';
     return { cause, forMs: this.#waitingMs, blocksReads: false };
@@ -111,15 +124,18 @@ export class MemberHealth implements Health {
     return this.#behindMs;
   }
 
-  /** Only entries that are on this member's own disk are applied. */
+  /**
+   * True if applying waits for the WAL, because an entry is applied only once it is on this disk.
+   */
   get awaitsLog(): boolean {
     const { raft, machine } = this.#parts;
     return raft.stableIndex === machine.appliedIndex && raft.lastIndex > raft.stableIndex;
   }
 
   /**
-   * How long this member may be behind. If the log stalls, a quorum of the others has synced what
-   * this member has not. If the store stalls, theirs may be as busy, so it gets longer.
+   * How long this member may be behind before that counts as a problem. If its log stalls, a quorum
+   * of the others has synced what this member has not, so the wait is short. If its store stalls,
+   * the other stores may be just as busy, so the wait is longer.
    */
   patienceMs(elections: number): number {
     const { electionTimeoutMs, requestTimeoutMs } = this.#parts;
@@ -141,7 +157,10 @@ export class MemberHealth implements Health {
     if (type === MessageType.MsgApp) this.#heardCommit = Math.max(this.#heardCommit, commit);
   }
 
-  /** Also called when this member is elected, and when a quorum has answered it. */
+  /**
+   * Notes a sign of a leader. It is also called when this member is elected, and when a quorum has
+   * answered it as the leader.
+   */
   leaderHeard(): void {
     this.#leaderlessMs = 0;
     this.#isVoting = false;
@@ -151,7 +170,7 @@ export class MemberHealth implements Health {
     const { raft, heartbeatMs, electionTimeoutMs } = this.#parts;
     this.#leaderlessMs += heartbeatMs;
     if (raft.role !== 'follower') this.#isUnheard = false;
-    // The leader has waited for one timeout before it says so.
+    // The leader has already waited for one election timeout before it reports this.
     const unheardMs = Math.max(this.#unheardMs + heartbeatMs, electionTimeoutMs);
     this.#unheardMs = this.#isUnheard ? unheardMs : 0;
     this.#substitutedMs = this.substitutes.length > 0 ? this.#substitutedMs + heartbeatMs : 0;
@@ -186,7 +205,10 @@ export class MemberHealth implements Health {
     return Math.min(Math.max(0, stallMs + changeMs), requestTimeoutMs);
   }
 
-  /** Disks that stall in turns delay no commit. A silent follower shows nothing about its disk. */
+  /**
+   * Measures the stalls of each follower's log, because disks that stall one after another delay no
+   * commit. A follower that does not answer shows nothing about its disk.
+   */
   #watchFollowers(): void {
     const { raft, memberId } = this.#parts;
     const followers = new Map<bigint, FollowerLog>();

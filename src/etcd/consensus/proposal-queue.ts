@@ -34,7 +34,10 @@ export class ProposalQueue {
     this.#held.hold(message, this.#parts.clock.monotonicMs());
   }
 
-  /** Queues again what earlier leaders have lost. All entries before `term` must be applied. */
+  /**
+   * Queues again the proposals that earlier leaders have lost. All entries of earlier terms than
+   * `term` must be applied.
+   */
   requeueLost(term: number): void {
     const lost = this.#parts.proposals.takeLost(term);
     if (lost.length === 0) return;

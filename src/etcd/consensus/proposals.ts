@@ -156,7 +156,10 @@ export class Proposals {
     proposal.caller.answered(answer);
   }
 
-  /** A long entry's caller waits beyond the timeout: its outcome is certain. Returns its client. */
+  /**
+   * Marks a long entry as being applied, and returns its client. The caller does not time out from
+   * now on, because the entry is committed and its outcome is certain.
+   */
   applying(requestId: bigint): Client | undefined {
     this.#applyingId = requestId;
     return this.#find(requestId)?.caller.client;
@@ -222,15 +225,18 @@ export class Proposals {
     if (proposal !== undefined) proposal.isRepeatable = false;
   }
 
-  /** A snapshot does not show which requests it holds, so none that was sent may be repeated. */
+  /**
+   * A snapshot does not show which requests it includes. Any proposal that was sent may be in it,
+   * so none of them may be repeated.
+   */
   snapshotReceived(): void {
     for (const proposal of this.#waiting.all()) proposal.isRepeatable = false;
   }
 
   /**
-   * Called when an entry of `term` is applied. A proposal enters the log only in the term in which
-   * it was sent, so one of an earlier term that has not been applied by now never will be. Returns
-   * those that may be repeated, and fails the others.
+   * Called when an entry of `term` is applied. A proposal can enter the log only in the term in
+   * which it was sent. So a proposal of an earlier term that has not been applied by now never will
+   * be. Returns the lost proposals that may be repeated, and fails the others.
    */
   takeLost(term: number): readonly Proposal[] {
     const lost: Proposal[] = [];
@@ -246,7 +252,10 @@ export class Proposals {
     return lost;
   }
 
-  /** Only a proposal that no leader has may get the refusal, because clients retry on it. */
+  /**
+   * Clients retry when they get the refusal, so only proposals that were never sent to a leader get
+   * it. The others may still be committed, and get a timeout.
+   */
   refuseAll(refusal: Error): void {
     for (const proposal of this.#waiting.all()) {
       if (proposal.sentInTerm === undefined) this.fail(proposal, refusal);

@@ -24,10 +24,13 @@ class Waiter implements Cancelable {
 /** One ReadIndex request to the leader, shared by all callers of one turn. */
 type Round = {
   waiters: Waiter[];
-  /** Every id this round ever asked with; an answer to any of them came after its callers joined. */
+  /**
+   * Every request id that this round has used. All were sent after its callers joined, so an answer
+   * to any of them is valid.
+   */
   ids: string[];
   lastAskedMs: number;
-  /** Known once the quorum confirmed; the round then only waits for apply. */
+  /** The read index, once a quorum has confirmed it. The round then only waits for apply. */
   index: number | undefined;
 };
 
@@ -42,7 +45,7 @@ export type ReadIndexOptions = {
   readonly ask: (requestId: Uint8Array) => void;
 };
 
-/** Rounds that may be in flight at once; callers of later turns gather in the round after them. */
+/** The number of rounds that may be in flight at once. Further callers gather in one more round. */
 const ROUNDS_IN_FLIGHT_MAX = 16;
 
 /**

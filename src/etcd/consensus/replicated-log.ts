@@ -42,7 +42,7 @@ type Events = {
   /** This member leads and has applied the first entry of its term. */
   leadershipStarted: [];
   leadershipEnded: [];
-  /** The member list may have changed, by an entry that adds or removes one or by a snapshot. */
+  /** The member list may have changed, because a membership change or a snapshot was applied. */
   peersUpdated: [];
   /** This member has applied a forced promotion, or has raised its revision. */
   revisionBumped: [bump: Bump];

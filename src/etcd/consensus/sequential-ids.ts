@@ -6,7 +6,7 @@ import { bigOf, lowHalf } from '../../proto/wire.ts';
  * with those of other members or earlier runs.
  */
 export class SequentialIds {
-  /** The low 16 bits of the member's id are the high ones of its ids. */
+  /** The low 16 bits of the member's id become the high 16 bits of every generated id. */
   readonly #prefix: number;
   #counter: number;
 

@@ -43,7 +43,7 @@ type ExchangeOptions = {
   readonly log: Log;
 };
 
-/** A transfer to this member, until raft has accepted or ignored its snapshot. */
+/** A snapshot transfer to this member. It lasts until raft has accepted or ignored the snapshot. */
 type Receipt = { readonly term: number; readonly abort: AbortController; done: Promise<unknown> };
 
 /** What an entry takes in memory besides its data. */
@@ -70,7 +70,10 @@ export class SnapshotExchange {
     this.#backlogBytesMax = memoryShare(options.limits.loadBacklogBytesMax, 1 / 4);
   }
 
-  /** Takes up what the last process left: a load, with these entries waiting, or a compaction. */
+  /**
+   * Resumes the work that the previous process left unfinished: the load of a snapshot, with
+   * `entries` waiting for it, or a compaction.
+   */
   start(entries: readonly Entry[]): void {
     this.#continue();
     this.appended(entries);
@@ -82,7 +85,10 @@ export class SnapshotExchange {
     await this.#receipt?.done;
   }
 
-  /** True while no more entries fit into memory, or beside the store that is being loaded. */
+  /**
+   * True while no more entries fit into memory, or onto the volume beside the store that is being
+   * loaded.
+   */
   get isBacklogFull(): boolean {
     if (this.#backlogBytes === 0) return false;
     return this.#backlogBytes > Math.min(this.#backlogBytesMax, this.#options.state.logRoomBytes);
@@ -125,8 +131,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * Stores a leader's snapshot, and only then passes its message to raft. It ends an earlier
-   * transfer, whose sender has given up or is no longer the leader.
+   * Stores a leader's snapshot, and only then passes its message to raft. An earlier transfer is
+   * aborted, because its sender has given up or is no longer the leader.
    */
   async receive(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const earlier = this.#receipt;
@@ -165,9 +171,10 @@ export class SnapshotExchange {
   }
 
   /**
-   * Installs a snapshot that raft accepted, and resolves when it may be acknowledged: its keys load
-   * afterwards, while the log goes on. The outline is durable under its final name before the WAL
-   * mentions it. After a crash in between, the next start writes the marker.
+   * Installs a snapshot that raft has accepted, and resolves when it may be acknowledged. Its keys
+   * are loaded afterwards, while the member goes on accepting entries. The outline (see
+   * `LiveState`) is durable under its final name before the WAL mentions it. After a crash in
+   * between, the next start writes the WAL marker.
    */
   async install(snapshot: Snapshot): Promise<void> {
     const { owner, state, policy } = this.#options;
@@ -177,7 +184,10 @@ export class SnapshotExchange {
     this.#continue();
   }
 
-  /** Watchers that are catching up read the store in every turn: move them before it is closed. */
+  /**
+   * Watchers that are catching up read the store in every turn, so they must switch to the new
+   * store before the old one is closed.
+   */
   #replaced(): void {
     const { state, raft, hub } = this.#options;
     raft.setLoading(state.loading !== undefined);
@@ -210,7 +220,8 @@ export class SnapshotExchange {
   async #open(message: Message): Promise<void> {
     const { state, peers, clock, limits, log } = this.#options;
     const failures = this.#failures.get(message.to) ?? 0;
-    // Each attempt reads the whole store, and a member that lacks room refuses them all.
+    // Back off, because each attempt reads the whole store, and a member that lacks disk space
+    // refuses every attempt.
     if (failures > 1) {
       const { min, max } = limits.snapshotRetryMs;
       await clock.after(Math.min(min * 2 ** (failures - 2), max), this.#stopping.signal);

@@ -38,18 +38,20 @@ type PolicyOptions = {
  */
 const CHECKPOINT_STEP_MS = 1_000;
 /**
- * A checkpoint takes three syncs however little it holds. With less work than this to replay, it
- * waits until the last one is `steps` old.
+ * A checkpoint takes three syncs however little it holds. If a restart would have less than this to
+ * replay, the checkpoint waits until the previous one is `steps` intervals old.
  */
 const LIGHT_LOAD = { entries: 500, bytes: 1024 * 1024, steps: 5 };
 /**
- * From this `--snapshot-count` on, a due marker waits for the next timed checkpoint. A busy member
- * reaches etcd's default ten times a second, and each checkpoint rewrites the index's pages.
+ * If `--snapshot-count` is at least this, a WAL marker that is due waits for the next timed
+ * checkpoint. A busy member reaches etcd's default count ten times a second, and each checkpoint
+ * rewrites the pages of the index.
  */
 const TIMED_COUNT_MIN = 10_000;
 /**
- * Log that is kept although every member has it, so that early joiners need no snapshot.
- * Once the first entry is gone they need one anyway, and replicated entries are dropped at once.
+ * This much of the log is kept although every member has it, so that a member that joins early
+ * needs no snapshot. Once the first entry is gone, a new member needs a snapshot anyway, and
+ * replicated entries are dropped at once.
  */
 const REPLICATED_BYTES_MAX = 4 * 1024 * 1024;
 /** The most log that a follower keeps, for the members that lag behind it if it is elected. */
@@ -60,7 +62,10 @@ const FOLLOWER_BYTES_MAX = 24 * 1024 * 1024;
  */
 const MARKER_BYTES = 16 * 1024 * 1024;
 
-/** A start loads fewer entries faster than a stop writes their marker. */
+/**
+ * With fewer entries than this, writing a marker at a stop takes longer than loading them at the
+ * next start.
+ */
 const LAST_MARKER_ENTRIES_MIN = 1_000;
 
 /**
@@ -106,9 +111,10 @@ export class SnapshotPolicy {
   }
 
   /**
-   * Waits for a running checkpoint, so that the state can be closed. Entries that every member has
-   * get a marker, because the next start would load them for nothing. A short log that still has
-   * its first entry is kept for early joiners.
+   * Waits for a running checkpoint, so that the state can be closed. If every member has all
+   * entries, it also writes a WAL marker, because the next start would load those entries for
+   * nothing. A short log that still has its first entry gets no marker, and stays available to
+   * members that join.
    */
   async stop(): Promise<void> {
     this.#stopStep?.();
@@ -129,8 +135,9 @@ export class SnapshotPolicy {
   }
 
   /**
-   * Go etcd and earlier releases cannot apply that entry. So the next checkpoint writes a marker
-   * after it and cuts the log there: no start replays it, and a member that joins gets a snapshot.
+   * Notes an entry that has bumped the revision, which Go etcd and earlier releases cannot apply.
+   * The next checkpoint writes a marker after that entry and cuts the log there. So no start
+   * replays the entry, and a member that joins gets a snapshot instead.
    */
   bumped(index: number): void {
     this.#bumpIndex = index;
@@ -189,7 +196,10 @@ export class SnapshotPolicy {
     this.#hold();
   }
 
-  /** A receiver that still answers is waited for, within the limits of the held log. */
+  /**
+   * Keeps the log for a member that is catching up after a snapshot, for as long as that member
+   * answers and the log stays within its limits.
+   */
   #holdForReceivers(): void {
     const { raft, config } = this.#options;
     for (const id of this.#receivers) {
@@ -253,8 +263,9 @@ export class SnapshotPolicy {
   }
 
   /**
-   * Entries that a follower is still being sent are held as during a snapshot. On a slow link a
-   * snapshot would take longer than they do, and repeat what has arrived.
+   * Entries that are still to be sent to a follower are kept up to the same limits as during a
+   * snapshot transfer. On a slow link a snapshot would take longer than those entries, and would
+   * repeat what has already arrived.
    */
   #cutLog(appliedIndex: number): void {
     const { limits, raft, config } = this.#options;

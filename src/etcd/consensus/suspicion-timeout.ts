@@ -1,4 +1,4 @@
-/** The shortest silence that counts, in heartbeats: two in a row are missing. */
+/** The shortest silence that raises a suspicion, in heartbeats. Two in a row are then missing. */
 const HEARTBEATS_MIN = 2.5;
 /**
  * Delays have a long tail. A machine that is often 80 ms late, as under a CPU limit, is sometimes
@@ -11,11 +11,12 @@ const PAUSE_FACTOR = 1.5;
 const PAUSE_HALF_LIFE_MS = 300_000;
 
 /**
- * How long a leader may be silent before it is suspected. The time grows at once with the delays
- * that this member sees, and shrinks slowly. With heartbeats of 100 ms it is 250 ms on a calm
- * machine, 400 ms with 50 ms of jitter, and the election timeout when they come 150 ms late.
+ * Decides how long a leader may be silent before it is suspected. The time grows at once with the
+ * delays that this member sees, and shrinks slowly. With heartbeats of 100 ms it is 250 ms on a
+ * calm machine, 400 ms with 50 ms of jitter, and the election timeout if heartbeats come 150 ms
+ * late.
  *
- * A delay of an election timeout or more was an outage, and says nothing about the next one.
+ * A delay of an election timeout or more was an outage, and says nothing about the next delay.
  */
 export class SuspicionTimeout {
   readonly #heartbeatMs: number;
@@ -40,13 +41,16 @@ export class SuspicionTimeout {
     if (ms < this.#electionTimeoutMs) this.#pause.add(ms, nowMs);
   }
 
-  /** What a leader asks of its followers. With half a CPU, any step can take twice as long. */
+  /**
+   * The timeout that a leader asks its followers to use. With half a CPU, any step of the leader
+   * can take twice as long.
+   */
   askedMs(cpus: number, nowMs: number): number {
     const leastMs = (HEARTBEATS_MIN * this.#heartbeatMs) / Math.min(1, cpus);
     return Math.ceil(Math.max(leastMs, this.#heartbeatMs + DELAY_FACTOR * this.#delay.at(nowMs)));
   }
 
-  /** What a follower grants a leader that has asked for `askedMs`. */
+  /** The timeout that a follower uses for a leader that has asked for `askedMs`. */
   grantedMs(askedMs: number, nowMs: number): number {
     return Math.max(askedMs, this.askedMs(1, nowMs), PAUSE_FACTOR * this.#pause.at(nowMs));
   }

@@ -61,7 +61,10 @@ export type OpenPorts = Pick<ClientPorts, 'listenForProbes' | 'listenForClients'
 type Claim = {
   readonly dir: DataDir;
   readonly lock: DiskLock;
-  /** The disk for all later calls, until the lock is released. Simulated folders do not move. */
+  /**
+   * The disk to use for all later calls, until the lock is released. It notices if the directory is
+   * moved. A simulation has none, because its folders do not move.
+   */
   readonly anchored?: AnchoredDisk;
   readonly security: MemberSecurity;
   /** True if this start is to force a new cluster; see force-once.ts. */
@@ -88,7 +91,10 @@ export const systemEnvironment: Environment = {
   clientPorts: openClientPorts,
 };
 
-/** Whatever can refuse the start comes before the conversion, which changes etcd's files. */
+/**
+ * Runs every check that can refuse the start before the conversion, because the conversion changes
+ * Go etcd's files.
+ */
 async function claim(config: Config, log: Log): Promise<Claim> {
   const { disk, clock } = systemMachine;
   clientConnectionsMax(fileDescriptors()?.limit);

@@ -91,7 +91,7 @@ export async function openMember(
   };
   if (isForced) {
     await recoverQuorum(state, bootOptions);
-    // The logins in the log were those of an earlier process.
+    // The logins that were replayed from the log belong to an earlier process.
     auth.simpleTokens.clear();
     await recordForceToken(dir, config.forceNewClusterOnce);
   }
@@ -112,7 +112,8 @@ export async function openMember(
   for (const folder of [dir.state, dir.snap, dir.wal]) await anchored?.anchor(folder);
   recordLogIdentity(state.current.backend, booted.wal.metadata);
   await recordFirstRevision(state.current, booted);
-  // It is read only here, so that damage to its record cannot break the peers' connections.
+  // The first revision is read only here, so that later damage to its record cannot break the
+  // connections to the peers.
   const firstRevision = state.current.backend.read(readFirstRevision);
   auth.simpleTokens.ignoreUpTo(booted.entries.at(-1)?.index ?? booted.snapshotIndex);
   const copied = await CopiedStore.open(dir, disk, () => state.current.backend.dir);

@@ -235,10 +235,12 @@ export class RunningMember implements Participant {
     try {
       await publish(this);
       if (this.#rootPassword) await applyRootPassword(this, this.#opened, this.#rootPassword);
-      // A drain would refuse the two steps above, and the member would never report its finding.
+      // Start this only now. Draining would refuse the two steps above, and the member would then
+      // never report the damage that it has found.
       if (!this.isStopping) this.services.damageOutage.start();
       const { state } = this.#opened;
-      // A member that was restarted in mid-load answers its probes, but is not ready.
+      // A member that was restarted while it loaded a snapshot answers its probes, but is not
+      // ready.
       const { loading } = state;
       if (loading !== undefined && !this.isStopping) await this.#ports?.listenForClients();
       await loading;
@@ -295,7 +297,7 @@ export class RunningMember implements Participant {
 
   /**
    * With `--shutdown-delay` the member keeps serving while load balancers take it out. It may be
-   * elected again meanwhile.
+   * elected again meanwhile, so it hands over the leadership once more at the end.
    */
   async #leave(): Promise<void> {
     const delayMs = this.config.shutdownDelayMs;
@@ -318,7 +320,10 @@ export class RunningMember implements Participant {
     void this.clock.after(REMOVED_STOP_MS).then(() => this.#ended.resolve({ kind: 'removed' }));
   }
 
-  /** Records a new origin after a forced promotion. Without it, a restore must name its history. */
+  /**
+   * Records a new origin after a forced promotion. If that write fails, a later restore must name
+   * its history explicitly.
+   */
   #renewOrigin(bump: Bump): void {
     const { dir, environment } = this.#opened;
     this.#origin = bumpedOrigin(this.#origin, bump, environment.random);

@@ -5,10 +5,13 @@ import type { Job } from './job.ts';
 import type { Metered, Resource } from './meter.ts';
 
 export type GateBounds = {
-  /** Work enters while less than this weight is inside. */
+  /** New work is admitted while the weight of the running work is less than this. */
   readonly insideMax: number;
   readonly waitingMax: number;
-  /** For work that may wait for slow readers inside: a host that has none inside enters anyway. */
+  /**
+   * If set, a host that has no running work is admitted even when the gate is full. Use it where
+   * running work may wait for a slow reader, and so keep the gate full.
+   */
   readonly admitsFirstOfHost?: boolean;
 };
 
@@ -22,7 +25,7 @@ export class FairGate {
   readonly #parts: Metered;
   readonly #queue: FairQueue<Waiter & { readonly enter: () => void }>;
   #inside = 0;
-  /** The hosts of the work inside, if `admitsFirstOfHost`. */
+  /** The hosts of the running work. Tracked only with `admitsFirstOfHost`. */
   readonly #hosts: string[] | undefined;
 
   constructor(resource: Resource, bounds: GateBounds, parts: Metered) {
@@ -34,7 +37,10 @@ export class FairGate {
     this.#queue = new FairQueue(resource, waitingMax, parts);
   }
 
-  /** Returns a promise only if the job has to wait, which rejects if it ends or is refused. */
+  /**
+   * Returns a promise only if the job has to wait. The promise rejects if the job ends or is
+   * refused meanwhile.
+   */
   enter(job: Job, weight: number, waitingWeight = weight): Release | Promise<Release> {
     job.throwIfEnded();
     if (this.#mayEnter(job)) return this.#admit(job, weight);

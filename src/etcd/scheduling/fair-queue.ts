@@ -5,26 +5,32 @@ import type { Metered, Resource } from './meter.ts';
 
 export type Waiter = {
   readonly job: Job;
-  /** Its part of the queue's bound. */
+  /** How much this waiter counts against the queue's bound. */
   readonly weight: number;
-  /** Called instead of being taken, if the job ends or is refused. */
+  /** Called if the job ends or is refused while it waits. The waiter is then never taken. */
   readonly drop: (reason: Error) => void;
 };
 
 type Place<T> = { readonly waiter: T; readonly weight: number; readonly sinceMs: number };
 
-/** All clients, one client, or one of its connections. Only a connection has places. */
+/**
+ * A node in a tree of three levels: all clients, one client, and one connection of a client. Only a
+ * connection's node holds waiters (`places`).
+ */
 class Flow<T> {
   /** The cost charged so far, on the parent's scale. */
   used = 0;
-  /** What a new flow below this one starts at, so that idle time earns no credit. */
+  /** The value of `used` at which a new child flow starts, so that idle time earns no credit. */
   floor = 0;
-  /** The places in and below this flow, and their weight. */
+  /** The number of waiters in this flow and its children, and their total weight. */
   size = 0;
   weight = 0;
-  /** The flows below that have places. */
+  /** The number of child flows that have waiters. */
   busyCount = 0;
-  /** In the order of their turns. An idle flow stays while it has used more than the floor. */
+  /**
+   * The child flows, in the order of their turns. An idle child is kept for as long as it has used
+   * more than the floor.
+   */
   readonly below = new Map<string, Flow<T>>();
   readonly places: Place<T>[] = [];
 
@@ -35,7 +41,7 @@ class Flow<T> {
     return flow;
   }
 
-  /** The first ready place of the flow that has used least. */
+  /** Returns the first ready waiter of the flow that has used the least. */
   next(isReady: (waiter: T) => boolean): Place<T> | undefined {
     let best = this.places.find(({ waiter }) => isReady(waiter));
     let leastUsed = Number.POSITIVE_INFINITY;
@@ -50,7 +56,7 @@ class Flow<T> {
     return best;
   }
 
-  /** The newest place of the flow with the most weight. */
+  /** Returns the newest waiter of the flow that has the most weight waiting. */
   greediest(): Place<T> | undefined {
     let most: Flow<T> | undefined;
     for (const flow of this.below.values()) if (flow.weight > (most?.weight ?? 0)) most = flow;
@@ -63,8 +69,9 @@ const costMsMin = 0.01;
 
 /**
  * Start-time fair queuing on two levels: among clients (the user, or else the host), and among the
- * connections of each. The one that has been charged least goes next, so a client that asks for
- * little passes one that asks for much, however many requests and connections that has.
+ * connections of each client. The client that has been charged least goes next. So a client that
+ * asks for little overtakes a client that asks for much, however many requests and connections the
+ * latter has.
  */
 export class FairQueue<T extends Waiter> {
   readonly #resource: Resource;
@@ -82,7 +89,10 @@ export class FairQueue<T extends Waiter> {
     return this.#all.size;
   }
 
-  /** Past the bound, the greediest client's newest waiters are dropped. Throws if the job ended. */
+  /**
+   * If the queue exceeds its bound, the newest waiters of the client with the most weight are
+   * dropped. Throws if the job has ended.
+   */
   add(waiter: T): void {
     const { job } = waiter;
     job.throwIfEnded();

@@ -9,7 +9,10 @@ export class Job {
   readonly client: Client;
   /** Names the request for the log, without its values. */
   readonly describe: () => string;
-  /** False once "too many requests" would waste work or deny a write that has happened. */
+  /**
+   * False once the job must not fail with "too many requests", because that would waste finished
+   * work, or deny a write that has already happened.
+   */
   isRefusable = true;
   /** Takes the job out of the queue that it waits in. */
   leave: ((reason: Error) => void) | undefined;
@@ -24,7 +27,7 @@ export class Job {
     return this.#ended !== undefined;
   }
 
-  /** Its caller has gone. */
+  /** Ends the job because its caller has gone. */
   cancel(): void {
     this.end(new EtcdError('Canceled'));
   }
@@ -38,7 +41,7 @@ export class Job {
     if (this.#ended !== undefined) throw this.#ended;
   }
 
-  /** Cancels the job with its call. */
+  /** Cancels the job when `signal` aborts. */
   until(signal: AbortSignal | undefined): this {
     if (signal?.aborted === true) this.cancel();
     signal?.addEventListener('abort', () => this.cancel(), { once: true });
@@ -46,7 +49,7 @@ export class Job {
   }
 }
 
-/** A job that no queue refuses. Its maker bounds the number of such jobs. */
+/** Creates a job that no queue refuses. The caller must bound the number of such jobs. */
 export function unrefusableJob(what: string, client = internalClient): Job {
   const job = new Job(client, () => what);
   job.isRefusable = false;

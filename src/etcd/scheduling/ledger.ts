@@ -3,7 +3,7 @@ import { type Client, hostOf } from '../telemetry/calls/client.ts';
 type ConnectionRow = { readonly client: Client; bytes: number };
 type HostRow = { bytes: number; readonly connections: Map<string, ConnectionRow> };
 
-/** The largest connection of the host that holds the most; of equal ones, the newest. */
+/** The largest connection of the host that holds the most memory. In a tie, the newest wins. */
 export type LargestConsumer = Readonly<ConnectionRow> & { readonly hostBytes: number };
 
 /** Tracks the usage of one kind of memory by host and by connection. */
@@ -14,7 +14,7 @@ export class Ledger {
   readonly #hosts = new Map<string, HostRow>();
   readonly #leaving = new Map<string, number>();
 
-  /** Negative `bytes` release. */
+  /** Adds to the client's usage. A negative `bytes` releases memory. */
   add(client: Client, bytes: number): void {
     this.bytes += bytes;
     const leftBytes = bytes < 0 ? Math.min(-bytes, this.#leaving.get(client.address) ?? 0) : 0;
@@ -35,8 +35,10 @@ export class Ledger {
   }
 
   /**
-   * Whether, with `bytes` more, the host holds at most an equal part of `dividedBytes`, or the
-   * connection at most an equal part of its host's part. Only those that hold something count.
+   * Whether the client stays within its fair share of `dividedBytes` if it takes `bytes` more. That
+   * is so if its host holds at most an equal part of `dividedBytes`, or if its connection holds at
+   * most an equal part of the host's part. The parts are divided only among the hosts and
+   * connections that hold memory.
    */
   isWithinShare(client: Client, bytes: number, dividedBytes: number): boolean {
     const host = this.#hosts.get(hostOf(client));
@@ -54,7 +56,10 @@ export class Ledger {
     return { ...(largestOf(host.connections.values()) as ConnectionRow), hostBytes: host.bytes };
   }
 
-  /** Sets a closed connection's bytes aside: their owners release them a little later. */
+  /**
+   * Sets aside the bytes of a connection that is being closed. Their owners release them a little
+   * later.
+   */
   markLeaving(client: Client): void {
     const bytes = this.connectionBytes(client);
     this.#addToRows(client, -bytes);

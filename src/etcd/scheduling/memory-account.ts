@@ -11,8 +11,8 @@ import type { SharingMeter } from './meter.ts';
 import { SharedBytes } from './shared-bytes.ts';
 
 /**
- * Is told that a response has grown by `addedBytes` to `answerBytes`, and is about to allocate
- * `neededBytes`. Throws MemoryLimitError if the member has no memory for it.
+ * Called when a response has grown by `addedBytes` to `answerBytes`, and is about to allocate
+ * `neededBytes`. Throws MemoryLimitError if the member does not have that memory.
  */
 export type ResponseMemoryGuard = (
   answerBytes: number,
@@ -29,30 +29,41 @@ export type AccountParts = Pick<Turns, 'atEndOfTurn'> & {
   readonly responseMemoryGuard?: ResponseMemoryGuard | undefined;
 };
 
-/** The transport's side of bytes that wait for a client to read them. */
+/**
+ * The responses of a connection that wait for the client to read them. A transport implements it.
+ */
 export interface Backlog {
-  /** The bytes of the responses that the client has read nothing of since the last call. */
+  /** The size of the responses from which the client has read nothing since the previous call. */
   stalledBytes(): number;
-  /** Ends those responses. */
+  /** Ends the stalled responses. */
   shed(): void;
 }
 
-/** Memory that is counted but never refused. Its owner sets it to 0 in the end. */
+/** Memory that is counted but never refused. The owner must set it to 0 when it is done. */
 export interface MemoryHold {
   readonly bytes: number;
   set(bytes: number): void;
 }
 
-/** The requests of one connection that are still arriving. Its owner releases all in the end. */
+/**
+ * The memory of one connection's requests that are still arriving. The owner must release all of it
+ * when the connection ends.
+ */
 export interface InboundMemory {
   readonly bytes: number;
-  /** Negative `bytes` release. Returns false, and adds nothing, if the request must be refused. */
+  /**
+   * Returns false, and adds nothing, if the request must be refused. A negative `bytes` releases
+   * memory.
+   */
   add(bytes: number): boolean;
 }
 
 /** The memory of a response that takes more than one slice to build. */
 export interface ResponseReservation {
-  /** False if there is no room for `bytes` in all. The work must then drop what it has. */
+  /**
+   * Grows the reservation to a total of `bytes`. Returns false if there is no room, and the work
+   * must then drop what it has built.
+   */
   growTo(bytes: number): boolean;
   /** May be called more than once. */
   release(): void;
@@ -66,7 +77,7 @@ type Asker = Waiter & { readonly isReady: () => boolean; readonly go: () => void
 /** Woken work takes its memory a little later, so only a few are woken at a time. */
 const wokenPerTurn = 16;
 
-/** The one proportion in the rules below. */
+/** The rules below use only this one fraction. */
 const QUARTER = 1 / 4;
 
 /**
@@ -77,16 +88,18 @@ const QUARTER = 1 / 4;
  * 1. Memory is first come, first served until only the reserve is free. Each kind can take as
  *    much as the reserve in this way, whatever the other kinds hold.
  * 2. After that, a client gets its fair share at once: an equal part of the reserve.
- * 3. Beyond its share, a response waits and holds nothing. While unsent responses take less than
- *    the reserve, one at a time may have any size. The other kinds cannot wait and are refused,
- *    unless the client has less than a quarter of what the largest has.
- * 4. If a kind outgrows the capacity, the client with the most loses its largest connection. While
- *    work waits, responses that are beyond their share and are not being read are reset.
+ * 3. A response beyond the client's share waits, and holds no memory meanwhile. While unsent
+ *    responses take less than the reserve, one response at a time may have any size. The other
+ *    kinds cannot wait. They are refused, unless the client has less than a quarter of what the
+ *    largest client has.
+ * 4. If one kind outgrows the capacity, the client with the most of it loses its largest
+ *    connection. While work waits for memory, responses are reset if they are beyond their
+ *    client's share and are not being read.
  */
 export class MemoryAccount {
   readonly capacityBytes: number;
   readonly responseMemoryGuard: ResponseMemoryGuard | undefined;
-  /** Transports report here the chunks behind their backlogs. */
+  /** Transports report the chunks of their backlogs here, so that shared chunks count only once. */
   readonly shared = new SharedBytes();
   /** Set by the owner of the sockets. */
   closeConnection: (client: Client) => void = () => {};
@@ -103,7 +116,7 @@ export class MemoryAccount {
   };
   readonly #backlogs = new Map<Backlog, { readonly client: Client; readonly hold: MemoryHold }>();
   readonly #builders: Client[] = [];
-  /** The build that may have any size. */
+  /** The one response under construction that may have any size (rule 3). */
   #oversized: ResponseReservation | undefined;
   #backlogBytes = 0;
   #otherBytes = 0;
@@ -119,7 +132,10 @@ export class MemoryAccount {
     this.#queue = new FairQueue('memory', limits.sharing.waitingMax, parts);
   }
 
-  /** Without a memory limit, clients may keep as much open as in etcd, and it is not counted. */
+  /**
+   * Without a memory limit, clients may keep as many connections, streams, watchers and leases as
+   * in etcd, and the account does not count them.
+   */
   get isLimited(): boolean {
     return this.responseMemoryGuard !== undefined;
   }
@@ -134,7 +150,10 @@ export class MemoryAccount {
     return this.#backlogBytes - this.shared.repeatedBytes;
   }
 
-  /** While this is false, `admits` is true for all, and hot paths need not name their client. */
+  /**
+   * While this is false, `admits` is true for every client, so hot paths can skip identifying the
+   * client.
+   */
   get isTight(): boolean {
     return this.unsentBytes > this.#reserveBytes;
   }
@@ -145,7 +164,9 @@ export class MemoryAccount {
     return bytes <= limits.sharing.smallBytes && this.heldBytes < this.capacityBytes;
   }
 
-  /** Resolves when `admits` and `reserve` would agree. It takes nothing, so ask them again. */
+  /**
+   * Resolves when `admits` and `reserve` would succeed. It reserves nothing, so call them again.
+   */
   room(job: Job, bytes: number): Promise<void> {
     const isReady = (): boolean => this.#mayOversize() || this.#fits(job.client, bytes);
     return this.#when(job, isReady, () => {});
@@ -163,7 +184,10 @@ export class MemoryAccount {
     return hold;
   }
 
-  /** Counts memory that has a bound of its own. It leaves less to rule 1, and is no client's. */
+  /**
+   * Counts memory that belongs to no client and is bounded elsewhere. It reduces the free memory of
+   * rule 1.
+   */
   hold(): MemoryHold {
     return newHold((added) => {
       this.#otherBytes += added;
@@ -171,7 +195,10 @@ export class MemoryAccount {
     });
   }
 
-  /** The only connection that is sending is never refused: its own limits bound it. */
+  /**
+   * Counts a connection's arriving requests. If it is the only connection that is sending, it is
+   * never refused, because the limits of a connection already bound it.
+   */
   arrivals(client: Client): InboundMemory {
     const arrivals = {
       bytes: 0,
@@ -207,8 +234,9 @@ export class MemoryAccount {
   }
 
   /**
-   * Begins a response of at least `bytes`. Returns a promise only if the job has to wait. Beyond
-   * its share it begins with room for twice as much, so that it seldom has to start over.
+   * Reserves memory to build a response of at least `bytes`. Returns a promise only if the job has
+   * to wait. A response beyond the client's fair share starts with twice that room, so that it
+   * seldom has to start over.
    */
   build(job: Job, bytes: number): ResponseReservation | Promise<ResponseReservation> {
     const { client } = job;
@@ -257,7 +285,7 @@ export class MemoryAccount {
     return !this.isTight && (this.#oversized === undefined || this.#oversized === build);
   }
 
-  /** All rules for the kinds that cannot wait. */
+  /** Applies all four rules to the kinds of memory that cannot wait. Returns false to refuse. */
   #makeRoom(kind: Exclude<Kind, 'responses'>, client: Client, bytes: number): boolean {
     if (this.#isFree(kind, bytes)) return true;
     const ledger = this.#ledgers[kind];
@@ -265,7 +293,7 @@ export class MemoryAccount {
     const isFair = ledger.isWithinShare(client, bytes, this.#reserveBytes);
     if (!isFair && !this.#isFarBelowLargest(ledger, client, bytes)) return false;
     while (this.#bytesOf(kind) - ledger.leavingBytes + bytes > this.#capacityOf(kind)) {
-      // Nothing may end a lease before its time.
+      // A lease must not end before it expires, so leases are never shed.
       const largest = kind === 'leases' ? undefined : ledger.largest();
       if (largest === undefined || largest.client.address === client.address) return false;
       this.#shed(ledger, largest.client);
@@ -273,7 +301,10 @@ export class MemoryAccount {
     return true;
   }
 
-  /** Within the largest host, this spares the neighbours of a connection that has leaked. */
+  /**
+   * Whether the client has far less than the largest consumer. Within the largest host, connections
+   * are compared, so that one leaking connection does not get the others refused.
+   */
   #isFarBelowLargest(ledger: Ledger, client: Client, bytes: number): boolean {
     const largest = ledger.largest();
     if (largest === undefined) return false;
@@ -291,8 +322,9 @@ export class MemoryAccount {
   }
 
   /**
-   * Rule 4, once this turn's output has gone to the kernel. An oversized response stays while the
-   * others have no more than they had when it was admitted, a reserve, and another for the shares.
+   * Applies rule 4 once this turn's output has gone to the kernel. The largest connection may
+   * exceed the capacity, for an oversized response, as long as all others hold at most two
+   * reserves: the one that they may have held when it was admitted, and one for their fair shares.
    */
   #shedResponsesLater(): void {
     if (this.#isShedDue) return;
@@ -309,8 +341,9 @@ export class MemoryAccount {
   }
 
   /**
-   * Few builds run at once, so that they end soon. A connection that has none gets a spare place,
-   * and so does a host. A build never waits for memory in its place.
+   * Only a few responses are built at once, so that each finishes soon. There are spare places for
+   * a connection that has no response being built, and more for such a host. A response never waits
+   * for memory while it holds a place.
    */
   #hasPlace(client: Client): boolean {
     const { buildsMax } = limits.sharing;
@@ -398,7 +431,10 @@ export class MemoryAccount {
     });
   }
 
-  /** Rule 4. What stays is within the shares, so it cannot keep the account tight. */
+  /**
+   * Applies rule 4 to stalled responses. Those that stay are within their fair shares, so they
+   * cannot keep the account tight.
+   */
   #shedStalled(): void {
     const { meter } = this.#parts;
     const stalled = [...this.#backlogs].filter(([backlog, { client, hold }]) => {
@@ -429,7 +465,10 @@ function newHold(changed: (addedBytes: number) => void): MemoryHold {
   return hold;
 }
 
-/** The other half is for garbage, the log, caches and the pages of the store. */
+/**
+ * The account's capacity: half of the memory limit, after the member's own needs. The other half is
+ * for garbage, the log, caches and the pages of the store.
+ */
 export function capacityUnder(limitBytes: number | undefined): number {
   const { memberBytes, capacityBytesMin, unlimitedBytes } = limits.sharing;
   if (limitBytes === undefined) return unlimitedBytes;

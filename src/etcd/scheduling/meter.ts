@@ -9,7 +9,10 @@ export type Resource = (typeof resources)[number];
 
 /** Records each client's usage and waiting time, for the metrics, the log and `top`. */
 export interface SharingMeter {
-  /** `ms` is the time for which the client had all of the resource, or its equivalent. */
+  /**
+   * `ms` is the time for which the client used the whole resource. Using a part of the resource
+   * counts as that part of the time.
+   */
   used(resource: Resource, client: Client, ms: number): void;
   waited(resource: Resource, client: Client, ms: number): void;
   refused(resource: Resource, client: Client): void;

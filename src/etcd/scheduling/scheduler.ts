@@ -10,14 +10,18 @@ import type { Threads } from './threads.ts';
 
 export type SchedulerParts = Metered & Pick<Turns, 'atEndOfTurn'>;
 
-/** `isPassed` marks a slice that runs in the promises after `run`, and not inside it. */
+/**
+ * With `isPassed`, `run` only resolves a promise, and the slice's work happens in the callbacks of
+ * that promise.
+ */
 type Slice = Waiter & { readonly run: () => void; readonly isPassed?: true };
 
 /**
  * Divides the event loop's time fairly among clients. Work whose cost depends on data runs in
- * slices of a few milliseconds. A turn of the loop takes `turnMs` of first slices as their requests
- * arrive, and as much of queued ones at its end. All else (raft's messages, renewals, probes, small
- * requests) never queues, and so waits for one turn at most.
+ * slices of a few milliseconds. In each turn of the loop, the first slices of arriving requests run
+ * at once for up to `turnMs`, and queued slices get as much time at the end of the turn. Other work
+ * (raft's messages, renewals, probes, small requests) never queues, and so waits for one turn at
+ * most.
  */
 export class Scheduler {
   /** Where heavy reads can run instead. Undefined on a machine without threads. */
@@ -45,10 +49,11 @@ export class Scheduler {
     try {
       return work();
     } finally {
-      // Slices inside this one have been counted already.
+      // Slices that ran nested in this one have been counted already.
       const ms = this.#ran(job, startMs + this.#spentMs - spentMs);
       this.#spentMs += ms;
-      // Many short slices share one reset.
+      // Resetting `#spentMs` needs a callback at the end of the turn, so many short slices share
+      // one.
       if (this.#spentMs > limits.sharing.turnMs / 4) this.#schedule();
     }
   }
@@ -86,12 +91,15 @@ export class Scheduler {
     }
   }
 
-  /** Like `slice` for an unrefusable job that never ends, without a promise. */
+  /** Like `slice`, but without a promise. The job must be unrefusable, and must never be ended. */
   later(job: Job, run: () => void): void {
     this.#add({ job, weight: 0, run, drop: () => {} });
   }
 
-  /** Like `slice` for asynchronous code: the slice is what it does until it next waits. */
+  /**
+   * Like `slice`, for asynchronous code. The slice is whatever the caller does between this promise
+   * and its next wait.
+   */
   turn(job: Job): Promise<void> {
     return new Promise((run, drop) => this.#add({ job, weight: 1, run, drop, isPassed: true }));
   }

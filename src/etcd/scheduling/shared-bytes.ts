@@ -6,7 +6,7 @@ const chunkBytesMin = 4 * 1024;
  * events of many watchers: all views of a buffer together take no more memory than the buffer.
  */
 export class SharedBytes {
-  /** By how much the sum of the responses exceeds their memory. */
+  /** The sum of the responses' sizes, minus the memory that they really take. */
   repeatedBytes = 0;
   readonly #viewedBytes = new Map<ArrayBufferLike, number>();
 
@@ -15,7 +15,10 @@ export class SharedBytes {
     return chunk.length >= chunkBytesMin && this.#viewedBytes.has(chunk.buffer);
   }
 
-  /** Counts `bytes` of the chunk as waiting to be sent; negative ones are sent or dropped. */
+  /**
+   * Counts `bytes` of the chunk as waiting to be sent. Pass a negative number for bytes that have
+   * been sent or dropped.
+   */
   add(chunk: Uint8Array, bytes: number): void {
     if (chunk.length < chunkBytesMin) return;
     const { buffer } = chunk;

@@ -12,7 +12,10 @@ export type TaskRequest =
   | { readonly kind: 'slice'; readonly id: number; readonly task: string; readonly input: unknown }
   | { readonly kind: 'end'; readonly id: number };
 
-/** A thread's side. Its first reply says that it has started, and each later one ends a slice. */
+/**
+ * Runs on the thread. Its first reply says that the thread has started, and each later reply is the
+ * result of a slice.
+ */
 export function serveTasks(
   tasks: readonly Task<never, unknown>[],
   reply: (parcel: ThreadMessage<unknown>) => void,

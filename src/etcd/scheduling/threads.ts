@@ -14,7 +14,7 @@ export interface ThreadSource {
 
 export interface ThreadPort {
   send(order: ThreadMessage<TaskRequest>): void;
-  /** Resolves when the thread runs no more. */
+  /** Resolves when the thread has exited. */
   stop(): Promise<unknown>;
 }
 
@@ -38,11 +38,11 @@ type Thread = {
   readonly port: ThreadPort;
   readonly hold: MemoryHold;
   readonly stopChecks: () => void;
-  /** Those that await a reply, oldest first. */
+  /** The callbacks that await a reply, oldest first. */
   readonly waiting: ((value: unknown) => void)[];
   readonly slots: Set<number>;
   isReady: boolean;
-  /** Checks since it last replied, or got work while it had none. */
+  /** The number of checks since the thread last replied, or since it got work while it was idle. */
   quietChecks: number;
 };
 
@@ -88,13 +88,19 @@ export class Threads {
     };
   }
 
-  /** A slice under way returns when its thread has exited, and the store waits for that. */
+  /**
+   * Ends all threads. A running slice returns only when its thread has exited, and closing the
+   * store waits for that.
+   */
   stop(): void {
     this.#startsFromMs = Number.POSITIVE_INFINITY;
     for (const thread of this.#threads) this.#end(thread);
   }
 
-  /** One core stays with the event loop. Older threads are preferred, so that spare ones end. */
+  /**
+   * Leaves one core to the event loop. Older threads are preferred, so that the spare threads
+   * become idle and end.
+   */
   #choose(): Thread | undefined {
     const { source, memory, clock } = this.#parts;
     const { countMax, slotsMax, bytes, accountShare } = limits.threads;

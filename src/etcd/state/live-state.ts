@@ -58,7 +58,10 @@ export class LiveState {
   #current: OpenState;
   /** Set while the current state is an outline. */
   #loaded: PromiseWithResolvers<void> | undefined;
-  /** The room that the received database's load leaves; unknown after a start. */
+  /**
+   * The space that the volume will have left once the received database is loaded. After a start it
+   * is unknown until it is measured again.
+   */
   #leftBytes: number | undefined;
   #load: Promise<unknown> | undefined;
   /** Whether the data directory has format 4, which earlier releases refuse. */
@@ -117,7 +120,7 @@ export class LiveState {
     return this.#loaded?.promise;
   }
 
-  /** What the WAL may grow by during a load. */
+  /** How much the WAL may grow while a snapshot is loaded. */
   get logRoomBytes(): number {
     const { root, wal } = this.#settings.dir;
     const isBeside = wal.startsWith(join(root, '/'));
@@ -128,13 +131,19 @@ export class LiveState {
     return positionOf(this.#current);
   }
 
-  /** True if a WAL marker at `index` is all that a promoted member needs to return to format 3. */
+  /**
+   * True if this member has been promoted from a replica, and can return to data format 3 once the
+   * WAL has a snapshot marker at `index`.
+   */
   awaitsMarker(index: number): boolean {
     const { isActive, record } = this.#current.replica;
     return this.#isMarked && !isActive && index >= (record?.promotedIndex ?? 0);
   }
 
-  /** Call it once that marker is durable. No start reads the replica's entries any more. */
+  /**
+   * Returns to data format 3. Call it once the marker of `awaitsMarker` is durable, because from
+   * then on no start reads the log entries that the member applied as a replica.
+   */
   async markerSaved(): Promise<void> {
     await unmarkAsReplica(this.#settings.disk, this.#memberFolder);
     this.#isMarked = false;
@@ -183,7 +192,7 @@ export class LiveState {
     return this.position();
   }
 
-  /** Replaces the outline by the whole state. Returns false if this was closed meanwhile. */
+  /** Replaces the outline by the whole state. Returns false if the state was closed meanwhile. */
   load(replaced: () => void): Promise<boolean> {
     const loaded = this.#loadKeys(replaced);
     this.#load = loaded.catch(() => {});
@@ -197,7 +206,8 @@ export class LiveState {
     try {
       await dir.removeLeftovers(disk, outline);
       if (this.#leftBytes === undefined) {
-        // After a start there is no way back, so the load is tried even if the room looks short.
+        // After a restart only the outline and the received database are left. So the load is tried
+        // even if the volume seems too small.
         const { neededBytes, roomBytes } = await this.#inbox.measure(
           index,
           0,
@@ -258,8 +268,9 @@ export class LiveState {
     await disk.syncDir(dir.state);
     this.#current = await openState(this.#settings, path, this.#memberId);
     this.#settings.checker.follow(this.#current.backend, 'replaced');
-    // The skipped entries may have revoked tokens, and the snapshot does not show which: disabling
-    // and enabling authentication revokes all, and changes only the revision.
+    // The entries that the snapshot skips may have revoked tokens, and the snapshot does not show
+    // which. For example, disabling and enabling authentication revokes all tokens, and changes
+    // nothing but the auth revision.
     if (this.#current.auth.revision !== old.auth.revision) this.#settings.tokens.clear();
     this.#loaded?.resolve();
     this.#loaded = this.#current.store.isLoading ? Promise.withResolvers() : undefined;
@@ -271,9 +282,10 @@ export class LiveState {
   }
 
   /**
-   * Durably moves to `revision`, and compacts up to it; call it before the member runs. The change
-   * takes a log index that has no entry, as a leader's snapshot does. So no replay can skip it, and
-   * a joining member gets a snapshot. A replica gives no revision, and only takes that index.
+   * Durably raises the revision to `revision`, and compacts up to it. Call it before the member
+   * runs. The change uses up a log index that has no entry, as a leader's snapshot does. So no
+   * replay of the log can skip the change, and a joining member gets a snapshot. A replica passes
+   * no revision, and only uses up the index.
    */
   async bumpRevision(revision: number | undefined): Promise<void> {
     const { backend, store } = this.#whole();
@@ -297,20 +309,24 @@ export class LiveState {
   ): Promise<OpenedDatabase> {
     const state = this.#whole();
     await this.#settings.checker.verifyIndex(state.backend, signal);
-    // An import turns an orphaned version into a live key, so the sweep comes first.
+    // A member that imports the file would turn an orphaned version into a live key. So the
+    // compaction must remove such versions first.
     if (state.store.mayHoldOrphans) await this.#sweep(state);
     while (state.backend.longWrite !== undefined) await state.backend.longWrite;
     if (state.store.mayHoldOrphans || state !== this.#current) throw new EtcdError('Stopped');
     try {
       return await this.#readers.openDatabase(this.#current, reader, client, signal);
     } catch (error) {
-      // The plan verifies no record, so damage can make it fail in any way.
+      // Planning the file verifies no checksums, so any unexpected error may be caused by damage.
       if (!(error instanceof EtcdError)) this.#settings.checker.suspect();
       throw error;
     }
   }
 
-  /** Damage pauses the sweep, so a finding ends the wait for it. */
+  /**
+   * Waits until the compaction has removed the orphaned versions. Damage pauses the compaction, so
+   * the wait also ends when damage is found.
+   */
   async #sweep({ store }: OpenState): Promise<void> {
     const { promise: damaged, resolve } = Promise.withResolvers<void>();
     const stop = this.damage.onChange(resolve);
@@ -331,7 +347,7 @@ export class LiveState {
     return await this.#readers.hash(this.#whole(), signal, client);
   }
 
-  /** The store's `hashKv`, which also rejects if the volume has no room for it to go on. */
+  /** Runs the store's `hashKv`. It also rejects if the volume runs out of space meanwhile. */
   hashKv(revision: number, signal: AbortSignal): Promise<HashKvAnswer> {
     return this.#readers.hashKv(this.#current, revision, signal);
   }
@@ -360,8 +376,9 @@ export class LiveState {
   }
 
   /**
-   * Makes room on a full volume: ends downloads and hashes, which can keep a replaced store for
-   * long. A running copy gives up by itself. Returns true while either store takes room.
+   * Frees space on a full volume by ending snapshot downloads and hashes, which can keep the file
+   * of a replaced store open for a long time. A running defragmentation gives up by itself. Returns
+   * true while a second store, the replaced one or the new copy, still takes space.
    */
   releaseCopy(): boolean {
     const { backend } = this.#current;

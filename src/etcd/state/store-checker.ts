@@ -19,18 +19,18 @@ export type StoreCheckerParts = Machine & {
   readonly forgetLists: () => void;
 };
 
-/** A start waits this long for its walk, and the rest follows while the member serves. */
+/** A start waits this long for its walk. The rest of the walk runs while the member serves. */
 const startMs = 2_000;
-/** A walk that a start or a failed read has begun takes half of a core, and a daily one a tenth. */
+/** A walk after a start or a failed read takes half of a core, and a routine walk a tenth. */
 const restPerWork = { urgent: 1, routine: 9 };
-/** However many reads fail, walks are this far apart. */
+/** Urgent walks are at least this far apart, however many reads fail. */
 const gapMs = 10_000;
 const retryMs = 600_000;
 
 /**
- * Decides when the store is walked, and keeps this member's finding. A finding comes from a read or
- * a walk, outlasts a restart, and ends with a walk that finds nothing
- * (docs/adr/0034-checksums.md).
+ * Decides when the store is walked, which checks all of its pages and records, and keeps this
+ * member's finding of damage. A finding comes from a read or a walk, survives a restart, and is
+ * cleared by a walk that finds nothing (docs/adr/0034-checksums.md).
  */
 export class StoreChecker implements DamageListener {
   readonly #parts: StoreCheckerParts;
@@ -39,7 +39,10 @@ export class StoreChecker implements DamageListener {
   /** Ends the wait for the next routine walk. */
   #woken = new AbortController();
   #isStarting = false;
-  /** Counts the reports of reads, so that a walk does not clear one that came after its start. */
+  /**
+   * Counts the damage that reads have reported, so that a walk does not clear a finding that was
+   * reported after the walk began.
+   */
   #reports = 0;
   #unfinishedWalks = 0;
   #indexHoles: readonly Hole[] = [];
@@ -86,8 +89,9 @@ export class StoreChecker implements DamageListener {
     this.#isStarting = true;
     const first = this.#check(restPerWork.urgent);
     this.#running = this.#repeat(storeCheckMs, first);
-    // A damaged page can abort the process when a client reads it. So the wait doubles after each
-    // such end, until the walk gets there first. Known damage is fenced off before any read.
+    // A damaged page can abort the process when a client reads it. So the wait doubles for each
+    // process that ended before its walk did, until the walk reaches the page before any client. If
+    // damage is known, the start waits for the whole walk, which fences the damage off.
     const waitMs = finding === undefined ? startMs * 2 ** unfinishedWalks : Infinity;
     const ended = new AbortController();
     const late = waitMs < Infinity ? [clock.after(waitMs, ended.signal).then(noop, noop)] : [];
@@ -97,7 +101,10 @@ export class StoreChecker implements DamageListener {
     if (isLate) await this.#record(unfinishedWalks + 1);
   }
 
-  /** A store that a snapshot has replaced is new. One that is reopened has lost its fence. */
+  /**
+   * Switches to another backend. A store from a snapshot is new, so the finding is cleared. A
+   * reopened store has the same damage, so its holes are fenced off again.
+   */
   follow(backend: ReplaceableBackend, how: 'replaced' | 'reopened'): void {
     this.#backend = backend;
     if (how === 'replaced') return this.#clear('a snapshot has replaced the damaged store');
@@ -110,8 +117,9 @@ export class StoreChecker implements DamageListener {
   }
 
   /**
-   * Throws DamageError if the index has lost records, or has earlier versions of them. Entries may
-   * have been applied to those, and then the history is wrong although its checksums match.
+   * Throws DamageError if the index has lost records, or has outdated versions of them. Entries may
+   * have been applied on top of that index, and the history is then wrong although its checksums
+   * match.
    */
   async verifyIndex(backend: ReplaceableBackend, signal: AbortSignal | undefined): Promise<void> {
     if (backend.hasChecksums !== true) return;
@@ -154,7 +162,7 @@ export class StoreChecker implements DamageListener {
     }
   }
 
-  /** Returns false if the walk could not end. Never rejects. */
+  /** Walks the store. Returns false if the walk did not finish. Never rejects. */
   async #check(rest: number): Promise<boolean> {
     const { clock, log, damage } = this.#parts;
     const backend = this.#backend;
@@ -188,7 +196,7 @@ export class StoreChecker implements DamageListener {
     this.#parts.forgetLists();
   }
 
-  /** A read has seen one record. The walk that follows it shows what else is damaged. */
+  /** A read has seen only one record, so a walk follows it to find what else is damaged. */
   #note(finding: string, source: 'read' | 'walk' = 'read'): void {
     const { damage, log } = this.#parts;
     if (damage.finding !== undefined) return;

@@ -25,8 +25,9 @@ import { mendTypedProbe } from './typed-probe.ts';
 const http2Preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
 
 /**
- * etcd's values. Only these probes end the HTTP/1 calls of a host that has vanished; the system's
- * default waits two hours. Node.js before 26.4 sends ten probes, a second apart.
+ * etcd's TCP keepalive settings. Nothing else ends the HTTP/1 calls of a host that has vanished,
+ * and the system's default waits two hours. Node.js before 26.4 ignores the interval and the count,
+ * and sends ten probes, a second apart.
  */
 const tcpKeepalive = { idleMs: 30_000, intervalMs: 15_000, probes: 9 };
 
@@ -39,7 +40,10 @@ export type PortMuxHandlers = {
   readonly endings?: Endings;
 };
 
-/** Admits a new connection, or returns false if it may only be a probe. */
+/**
+ * Returns true to admit a new connection, or false if the connection is over the limit and may only
+ * send a probe.
+ */
 export type PortAdmission = (socket: Socket) => boolean;
 
 const endless: PortAdmission = () => true;
@@ -57,7 +61,10 @@ export class PortMux {
   readonly #open = new Set<Socket>();
   readonly #security: PortSecurity;
   readonly #tls: TlsAcceptor | undefined;
-  /** For connections over the limit. It offers no HTTP/2, so that a probe shows in its first bytes. */
+  /**
+   * Accepts connections that are over the limit. It offers no HTTP/2, so that a probe can be
+   * recognized by its first bytes.
+   */
   #probeTls: TlsAcceptor | undefined;
   readonly #room: PortAdmission;
   readonly #endings: Endings;

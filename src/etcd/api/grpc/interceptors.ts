@@ -75,8 +75,9 @@ export type InterceptorOptions = LeaderStreamsOptions & {
 const madeOfOtherCalls = /^\/v3(lock|election)pb\./;
 
 /**
- * etcd's client requires a leader for every renewal and for the login before it. Only the refusal
- * of a draining member sends them elsewhere.
+ * etcd's client requires a leader for every lease renewal, and for the login before it. It moves
+ * these calls to another member only if it gets the refusal of a draining member, so they get that
+ * refusal instead of NoLeader.
  */
 const keepsLeases = /\/(LeaseKeepAlive|Authenticate)$/;
 
@@ -221,7 +222,8 @@ export class Interceptors {
       if (this.#options.consensus.isLearner && onLearner?.() !== true) throw notForLearners();
       if (!probes.test(path)) this.#clients.called(call);
       this.#checkMetadata('stream', path, call);
-      // The bidirectional streams are watches and lease renewals. The others need only this member.
+      // The bidirectional streams are watches and lease renewals, which depend on a leader. The
+      // other streams need only this member.
       const led = this.#leaderStreams.bind(stream, call, kind === 'bidi-stream');
       const bound = this.#userStreams.bind(led.stream, led.call);
       if (bound === undefined) return serve(led.stream, led.call);
@@ -240,7 +242,8 @@ export class Interceptors {
     if (version.includes('\uFFFD')) throw new EtcdError('InvalidClientAPIVersion');
     if (call.isInner !== true) this.#options.countRequest(type, version);
     const { consensus } = this.#options;
-    // etcd's client gives a watch up on this error, so a leadership transfer must not cause it.
+    // etcd's client gives up a watch on NoLeader, so a leadership transfer must not cause that
+    // error.
     if (requiresLeader(call) && consensus.leader === 0n && !consensus.health.expectsLeader) {
       if (consensus.refusal !== undefined && keepsLeases.test(path)) throw consensus.refusal;
       throw new EtcdError('NoLeader');

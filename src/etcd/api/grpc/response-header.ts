@@ -50,7 +50,9 @@ export class ResponseHeader {
     return concatBytes([this.scratch.subarray(REPLY_HEADROOM_BYTES, end), body]);
   }
 
-  /** Begins a response in `out`; returns where the rest of it goes. */
+  /**
+   * Writes the header at the start of `out`, and returns the offset for the rest of the response.
+   */
   begin(out: Uint8Array, revision: number): number {
     const end = this.write(revision);
     const header = this.scratch;

@@ -351,7 +351,8 @@ function dataRows({ origin, auth, access }: RpcServices): Rows['Data'] {
   return {
     Origin: { rights: 'root', onLearner: () => true, serve: origin },
     Access: {
-      // The rights are checked after the barrier, by the same rules that the answer shows.
+      // The rights are checked after the read barrier, so the check uses the same users and roles
+      // that the answer shows.
       before: (_, call) => auth.beforeAccess(call),
       rights: 'root',
       serve: (request) => auth.access(request),
@@ -404,7 +405,8 @@ function failoverRows({ failover }: RpcServices, header: ResponseHeader): Rows['
       onLearner: () => true,
       serve: (_, call, stream) => serveObserve(stream, call, header, failover),
     },
-    // A member that is cut off can check no new token, so the stream's own one stands in for it.
+    // A member that is cut off from the others cannot verify a new login. So the request is
+    // authorized by the token of the caller's Observe stream instead.
     ReportServing: { rights: 'anyone', serve: (request) => failover.reportServing(request) },
     Drain: { rights: 'root', serve: () => failover.drained() },
   };

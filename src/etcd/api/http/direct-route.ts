@@ -1,13 +1,13 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 
 /**
- * A frequent request that is answered without the framework, whose routing, hooks and wrappers cost
- * more than the answer. The framework needs the same route: it still gets other spellings of the
- * URL, and every request that the rules of access refuse.
+ * A route for a frequent request that is answered without fastify, whose routing, hooks and
+ * wrappers cost more than the answer. fastify must have the same route, because it still gets other
+ * spellings of the URL, and every request that the access rules refuse.
  */
 export type DirectRoute = {
   readonly method: string;
-  /** Must not throw. The response gets `usual` among its headers. */
+  /** Must not throw, and must add the headers in `usual` to the response. */
   answer(
     request: IncomingMessage,
     response: ServerResponse,
@@ -15,5 +15,5 @@ export type DirectRoute = {
   ): void;
 };
 
-/** By the whole URL of the request. */
+/** The key is the whole URL of the request. */
 export type DirectRoutes = Map<string, DirectRoute>;

@@ -4,15 +4,15 @@ import { answerProbe, type HealthOptions } from './health.ts';
 import { type HttpServerOptions, healthOptionsOf } from './http-options.ts';
 import { closingResponse } from './text-response.ts';
 
-/** A whole request with none but the kubelet's headers, so it has no body and no origin. */
+/** Matches a complete request that has only the kubelet's headers, and so no body and no Origin. */
 const kubeletRequest =
   /^GET (\/livez|\/readyz)(?:\?([\w=&]*))? HTTP\/1\.1\r\n(?:(?:Host|User-Agent|Accept|Accept-Encoding|Connection): [ -~]*\r\n)+\r\n$/;
 const requestBytesMax = 512;
 
 /**
- * Answers the kubelet's probes without Node's HTTP server and the framework. A pod gets one every
+ * Answers the kubelet's probes without Node's HTTP server and fastify. A pod gets a probe every
  * second, each on a new connection, and often no other HTTP request in its life. Any request that
- * differs from the kubelet's is left to the framework, which runs the same checks.
+ * differs from the kubelet's is left to fastify, which runs the same checks.
  */
 export class KubeletProbes {
   readonly #health: HealthOptions;
@@ -23,7 +23,10 @@ export class KubeletProbes {
     this.#headers = crossOriginHeaders(options.browsers.allowedOrigins, undefined);
   }
 
-  /** Answers and closes a paused connection that has sent a probe. Any other keeps its bytes. */
+  /**
+   * If the paused connection has sent a probe, answers it, closes the connection and returns true.
+   * Otherwise the connection's bytes stay unread.
+   */
   take(socket: Duplex): boolean {
     if (socket.readableLength === 0 || socket.readableLength > requestBytesMax) return false;
     const bytes = socket.read() as Buffer;

@@ -57,7 +57,10 @@ export type AccessOptions = {
 
 type Identified = AuthInfo | undefined;
 
-/** Naming a client anew costs a short list a few per cent of its time. */
+/**
+ * Bounds the cache of clients. Without the cache, building the `Client` for every call would slow a
+ * short list by a few per cent.
+ */
 const knownClientsMax = 1_024;
 
 /**
@@ -69,7 +72,9 @@ const gatewayMarks = ['grpcgateway-accept', 'x-forwarded-host'];
 /** Identifies clients and checks their rights. With authentication disabled, all is allowed. */
 export class Access {
   readonly #options: AccessOptions;
-  /** The users of calls whose token had to be waited for or verified. */
+  /**
+   * The user of each call whose token was resolved asynchronously, after a wait or a verification.
+   */
   readonly #lateUsers = new WeakMap<ServiceCall, string>();
   /** The last client of each recent connection. */
   readonly #clients = new Map<string | undefined, { user: string | undefined; client: Client }>();
@@ -131,8 +136,9 @@ export class Access {
   }
 
   /**
-   * The user to name in reports, as far as it is known by now; never a ground for rights. It logs
-   * nothing and prolongs no token. A certificate counts even while authentication is disabled.
+   * Returns the user to name in reports, as far as the user is known by now. Never use the result
+   * to grant rights. This method logs nothing and does not extend a token's life. A certificate
+   * names a user even while authentication is disabled.
    */
   userOf(call: ServiceCall): string | undefined {
     const token = this.isEnabled ? tokenOf(call) : undefined;
@@ -243,7 +249,10 @@ export class Access {
     info.then(readAs).catch((error: unknown) => caller.failed(error));
   }
 
-  /** Logs the two causes for which every check will fail. The applier logs those of writes. */
+  /**
+   * Logs the two causes for which every permission check will fail: an outdated auth revision, and
+   * an unknown user. For writes, the applier logs them.
+   */
   #askingAs(info: AuthInfo): AuthContext {
     const { log, attachedKeys } = this.#options;
     const auth = this.#options.auth();
@@ -260,7 +269,10 @@ export class Access {
     return { auth, info, attachedKeys };
   }
 
-  /** Identifies by certificate, except behind a gateway, whose certificate is not its clients'. */
+  /**
+   * Identifies the user by the client certificate. A call through a gateway is not identified,
+   * because its certificate is the gateway's and not the client's.
+   */
   #bySubject(call: ServiceCall): Identified {
     const { viaGateway, certificate } = call;
     if (certificate === undefined || viaGateway) return undefined;
@@ -273,8 +285,9 @@ export class Access {
     }
     const auth = this.#options.auth();
     const isRevoked = auth.isCertificateRevoked(commonName, notBeforeSeconds);
-    // A client with a password was told that it needs no token, and only UserEmpty makes it log in.
-    // Newer connections get etcd's PermissionDenied, which `endpoint health` takes for healthy.
+    // A client with a password that connected before authentication was enabled was told that it
+    // needs no token, and logs in only when it gets UserEmpty. So it is treated as anonymous. Newer
+    // connections get etcd's PermissionDenied, which `endpoint health` counts as healthy.
     const isStranger = isRevoked || auth.user(commonName) === undefined;
     if (isStranger && this.#options.predatesAuth?.(call) === true) return anonymous;
     if (!isRevoked) return { username: commonName, revision: auth.revision };
@@ -297,8 +310,9 @@ export class Access {
     if (index === undefined || index < this.#options.appliedIndex()) {
       throw new EtcdError('InvalidAuthToken');
     }
-    // This member may not have applied the login yet. A wait for `index` could last for days: the
-    // token may be from before a restore, or from the source of a replica.
+    // This member may not have applied the login yet, so it catches up with a read barrier. Waiting
+    // for `index` itself could take days, because the token may be from before a restore, or from
+    // the source of a replica.
     return this.#options.consensus.readBarrier(call.signal).then(() => {
       const now = this.#known(tokens, token);
       if (now === undefined) throw new EtcdError('InvalidAuthToken');

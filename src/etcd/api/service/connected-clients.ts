@@ -9,9 +9,12 @@ import {
 import { clientOf } from '../../telemetry/calls/client.ts';
 import { type Access, type ServiceCall, tokenOf } from './access.ts';
 
-/** A closed connection counts this long, so that a client that connects for each call is seen. */
+/**
+ * A closed connection still counts as a client for this long, so that the summary includes clients
+ * that open a new connection for each call.
+ */
 const LINGER_MS = 30_000;
-/** Beyond this many closed ones, the oldest is forgotten early. */
+/** If more closed connections than this are remembered, the oldest is forgotten early. */
 const LINGERING_MAX = 1_024;
 
 type Users = Pick<Access, 'isEnabled' | 'revision' | 'hasUser' | 'userOf'>;
@@ -29,15 +32,16 @@ type Connection = {
   readonly usesTls: boolean;
   readonly certificate: ClientCertificate | undefined;
   readonly predatesAuth: boolean;
-  /** Undefined until its first call, so probes and scrapes are no clients. */
+  /** Undefined until the connection's first call, so that probes and scrapes are not clients. */
   entry: Entry | undefined;
-  /** Whether later calls can show nothing new. */
+  /** True once the client is identified, so that its later calls need not be examined. */
   isKnown: boolean;
 };
 
 /**
- * Knows who is connected and how, so that the operator can tell which clients a change would cut
- * off. After a connection's first call, a call costs one lookup. Nothing here grants a right.
+ * Tracks which clients are connected and with which credentials, so that the operator can tell
+ * which clients a change would cut off. After a connection's first call, a call costs one lookup.
+ * Nothing here grants a right.
  */
 export class ConnectedClients {
   readonly #access: Users;
@@ -48,7 +52,7 @@ export class ConnectedClients {
   /** The last closed connection of each host in each group, oldest first. */
   readonly #lingering = new Map<string, Entry & { readonly untilMs: number }>();
   #summary: ClientSummary | undefined;
-  /** The revision of the users that the summary was made with. */
+  /** The auth revision at which the summary was made. */
   #authRevision = 0;
 
   constructor(access: Users, clock: Pick<Clock, 'monotonicMs'>) {
@@ -81,7 +85,7 @@ export class ConnectedClients {
     this.#record(connection, call, hasToken ? (this.#access.userOf(call) ?? '') : undefined);
   }
 
-  /** A client with a password tries it even while authentication is disabled. */
+  /** Records a login. A client with a password tries to log in even while authentication is off. */
   triedLogin(call: ServiceCall, user: string): void {
     const connection = this.#connections.get(call.remoteAddress);
     if (connection !== undefined) this.#record(connection, call, user);
@@ -113,7 +117,10 @@ export class ConnectedClients {
     return this.#summary;
   }
 
-  /** A name that may have been truncated gets the benefit of the doubt. */
+  /**
+   * Whether no user has the certificate's common name. A name that may have been truncated is
+   * assumed to have a user.
+   */
   #lacksUser(certificate: ClientCertificate | undefined): boolean {
     const name = certificate?.commonName ?? '';
     return name !== '' && name.length < summaryBounds.nameLengthMax && !this.#access.hasUser(name);
@@ -163,8 +170,9 @@ export class ConnectedClients {
 }
 
 /**
- * Takes groups from each kind in turn, the earliest expiry first. So a thousand up-to-date clients
- * cannot hide the one that is on plaintext, has no credentials or uses another CA.
+ * Chooses the groups for the summary. It takes one group of each kind in turn, starting with the
+ * certificates that expire first. So a thousand up-to-date clients cannot hide the one client that
+ * uses plaintext, has no credentials or uses another CA.
  */
 function mostTelling(groups: readonly ClientGroup[]): readonly ClientGroup[] {
   const expiry = ({ certificate }: ClientGroup) => certificate?.notAfterSeconds ?? 0;
@@ -187,7 +195,10 @@ function mostTelling(groups: readonly ClientGroup[]): readonly ClientGroup[] {
     .map(({ group }) => group);
 }
 
-/** It is a copy, because a slice would keep a stranger's megabyte alive. */
+/**
+ * Returns a copy, because a slice would keep the whole name in memory, and a client can send a name
+ * of a megabyte.
+ */
 function truncated(name: string): string {
   return Buffer.from(name.slice(0, summaryBounds.nameLengthMax)).toString();
 }

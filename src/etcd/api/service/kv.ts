@@ -44,7 +44,7 @@ export type KvServiceOptions = {
   readonly store: () => ReadableStore;
   /** Resolves when the store is no longer loading a snapshot, or rejects after a timeout. */
   readonly loaded: () => Promise<void>;
-  /** Asked after the read barrier, so that no read is refused once a promotion has ended. */
+  /** Checked after the read barrier, so that no read is refused once a promotion has finished. */
   readonly isReplica: () => boolean;
   readonly space: SpaceGuard;
   readonly writes: CostlyWrites;
@@ -86,7 +86,10 @@ export class KvService {
     });
   }
 
-  /** Counts reads that etcd makes for a RangeStream, and that were part of a longer one here. */
+  /**
+   * Adds `reads` reads to the metrics. etcd makes them as separate reads for a RangeStream, where
+   * this server made one longer read.
+   */
   countReads(request: RangeRequest, result: RangeResult, reads: number): void {
     this.#options.store().counts.ranges += reads;
     const nowMs = this.#timing.exactMs();
@@ -184,7 +187,10 @@ export class KvService {
     caller.answered(read);
   }
 
-  /** Checks permission after the barrier, so that an already revoked permission cannot apply. */
+  /**
+   * Checks permissions after the read barrier, so that a permission that was revoked before the
+   * request began cannot allow it.
+   */
   #readRange(request: RangeRequest, call: ServiceCall, caller: TimedRange): void {
     const { access } = this.#options;
     if (!request.serializable && this.#options.isReplica()) throw new ReplicaError();

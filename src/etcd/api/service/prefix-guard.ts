@@ -29,18 +29,21 @@ type PrefixGuardParts = {
 
 type Branch = readonly RequestOp[];
 
-/** What a prefix with limited history has written in one second. */
+/** The bytes written in one second to a prefix whose history is limited, in total and by key. */
 type Window = { readonly second: number; bytes: number; readonly byKey: Map<string, number> };
 
 /**
  * Refuses puts to a prefix that is full, or whose history fills the store, before they reach the
- * log. Only the allowance of a full prefix is reserved, so the writes in flight can overshoot its
- * size. It raises no alarm.
+ * log. It raises no alarm. Space is reserved only from the allowance of a prefix that is already
+ * full, so writes in flight can take a prefix beyond its quota.
  */
 export class PrefixGuard {
   readonly #parts: PrefixGuardParts;
   readonly #windows = new WeakMap<PrefixCount, Window>();
-  /** What each prefix has written while it was in doubt. */
+  /**
+   * The bytes written to each prefix while it was in doubt, that is, while its history was still
+   * being counted in a nearly full store.
+   */
   readonly #doubtfulBytes = new WeakMap<VersionScan, number>();
   /** What the admitted writes will take from a full prefix's allowance once they are applied. */
   readonly #reserved = new WeakMap<PrefixCount, number>();
@@ -52,8 +55,9 @@ export class PrefixGuard {
   }
 
   /**
-   * Returns undefined if no quota is in the way. Otherwise it rejects if the write is refused, or
-   * resolves to a function that must be called once the write has ended.
+   * Returns undefined if no quota restricts the write. Otherwise it returns a promise, which
+   * rejects if the write is refused, or resolves to a function that must be called once the write
+   * has ended.
    */
   admit(request: DecodedRequest, bytes: number, call: ServiceCall): Promise<Release> | undefined {
     const { quotas, isReplica } = this.#parts;
@@ -74,8 +78,9 @@ export class PrefixGuard {
   }
 
   /**
-   * Without the barrier, a member that lags would refuse after a clean-up. Permissions come before
-   * the quota, so that a stranger neither learns a prefix's usage nor spends its allowance.
+   * The read barrier keeps a lagging member from refusing a write after the prefix has been cleaned
+   * up. Permissions are checked before the quota, so that a client without them can neither learn a
+   * prefix's usage nor spend its allowance.
    */
   async #judge(request: DecodedRequest, bytes: number, call: ServiceCall): Promise<Release> {
     const { consensus, access } = this.#parts;
@@ -118,8 +123,9 @@ export class PrefixGuard {
   }
 
   /**
-   * Whether the put is small, and a deletion in its branch frees more of the prefix than it adds.
-   * `used` has the deletions that have made room for a put, because each does so for one only.
+   * Whether the put is small, and a deletion in the same branch of the Txn frees more of the prefix
+   * than the put adds. A deletion makes room for only one put, so `used` holds the deletions that
+   * have been counted already.
    */
   #isMarker(put: PutRequest, count: PrefixCount, branch: Branch, used: Set<RequestOp>): boolean {
     if (put.key.length + put.value.length > limits.fullPrefix.leasedKeyBytesMax) return false;
@@ -165,7 +171,7 @@ export class PrefixGuard {
    */
   #takesInDoubt(put: PutRequest, bytes: number, count: PrefixCount): boolean {
     const { quotas } = this.#parts;
-    // Its renewal has been charged already.
+    // The caller has already charged this write with `#takesRenewal`.
     if (quotas.isHistoryLimited(count)) return true;
     const taken = this.#doubtfulBytes.get(count.scan) ?? 0;
     if (taken >= quotas.doubtfulBytesMax) return this.#takesRenewal(put, bytes, count);
@@ -173,7 +179,10 @@ export class PrefixGuard {
     return true;
   }
 
-  /** Charges a small write to this second's budget. One key gets only a part of that. */
+  /**
+   * Admits a small write, such as a leader's renewal, if it fits into the prefix's budget for this
+   * second, and charges it. A single key may use only a part of that budget.
+   */
   #takesRenewal(put: PutRequest, bytes: number, count: PrefixCount): boolean {
     const { quotas, clock, backendQuotaBytes = 0 } = this.#parts;
     const { keyBytesMax, bytesMin, backendShare } = limits.limitedHistory;
@@ -196,8 +205,9 @@ export class PrefixGuard {
 }
 
 /**
- * Whether a full prefix takes the put; `valueBytes` is undefined for a new key. Kubernetes deletes
- * by an update that enlarges the object, leaders renew by updates, and locks are small leased keys.
+ * Whether a full prefix still accepts the put. `valueBytes` is undefined for a new key. Some small
+ * writes must pass: Kubernetes begins a deletion with an update that enlarges the object, leaders
+ * renew their claim with updates, and locks are small keys with a lease.
  */
 function fitsAllowance(
   put: PutRequest,
@@ -208,7 +218,7 @@ function fitsAllowance(
   const { growthBytesMax, leasedKeyBytesMax, allowanceShare, allowanceBytesMin } =
     limits.fullPrefix;
   const isNew = valueBytes === undefined;
-  // On a missing key, either flag gets etcd's own error.
+  // If the key does not exist, the store answers either flag with etcd's own error.
   if (put.ignoreValue || (isNew && put.ignoreLease)) return true;
   if (isNew && put.lease === 0n) return false;
   const share = isNew
@@ -225,8 +235,9 @@ function newKeyBytes({ key, value }: PutRequest): number {
 }
 
 /**
- * The part of a budget that is open to a write with this share of the largest size: all of it to
- * the smallest, and half to the largest. So a flood leaves room for writes smaller than its own.
+ * Returns the fraction of a budget that a write may use. `share` is the write's size divided by the
+ * largest allowed size. The smallest writes may use the whole budget, and the largest half of it.
+ * So a flood of writes always leaves room for smaller writes.
  */
 function partFor(share: number): number {
   return 1 - share / 2;

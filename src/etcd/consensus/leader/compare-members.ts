@@ -1,4 +1,7 @@
-/** One comparison of the voters' stores. `comparison-monitor.ts` decides when, and what follows. */
+/**
+ * Runs one comparison of the voters' stores. `comparison-monitor.ts` decides when to compare, and
+ * what follows from the result.
+ */
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import {
@@ -47,11 +50,11 @@ export type ComparisonParts = {
 export type Comparison = {
   /** The voters whose hashes could be compared. */
   readonly compared: readonly bigint[];
-  /** Whether those are all of them. */
+  /** Whether `compared` includes every voter. */
   readonly isComplete: boolean;
   /** The voters that differ from a majority; without a majority, all that were compared. */
   readonly differing: readonly bigint[];
-  /** The same for users and roles, which never raise CORRUPT. */
+  /** Like `differing`, for users and roles. A difference in them never raises CORRUPT. */
   readonly differingInUsers: readonly bigint[];
   /** Why a difference must not raise CORRUPT; undefined if it may. */
   readonly doubt: string | undefined;
@@ -63,10 +66,15 @@ type VoterHash = StoreHash & { readonly id: bigint };
 type VoterUsers = UsersHash & { readonly id: bigint };
 type PeerHash = VoterHash & { readonly isGoEtcd: boolean };
 
-/** A follower that lacks the revision or entry is asked this often, within the timeout of requests. */
+/**
+ * How often a follower that lacks the revision or the entry is asked, within one request timeout.
+ */
 const triesMax = 20;
 
-/** Compares the keys, and then the users. Unless both were compared, no earlier finding ends. */
+/**
+ * Compares the keys, and then the users. A member counts as compared only if both were, so that
+ * half a comparison does not clear an earlier finding.
+ */
 export async function compareStores(parts: ComparisonParts): Promise<Comparison> {
   const peers = await parts.reachPeers();
   const keys = await compareKeys(parts, peers);
@@ -88,8 +96,9 @@ export async function compareStores(parts: ComparisonParts): Promise<Comparison>
 }
 
 /**
- * Returns answers that must be equal: each is of an index at which this member had the users that
- * it has now. So a change of the users, or a member that lags, shows no difference.
+ * Collects hashes of the users that ought to be equal. It keeps only the answers from an applied
+ * index at which this member had the same users as it has now. So neither a change of the users nor
+ * a lagging member shows up as a difference.
  */
 async function askForUsers(
   parts: ComparisonParts,
@@ -100,7 +109,7 @@ async function askForUsers(
   const given = new Map<bigint, UsersHash | undefined>();
   const indexOf = (id: bigint): number => given.get(id)?.appliedIndex ?? -1;
   const lacksUsers = (id: bigint): boolean => given.has(id) && given.get(id) === undefined;
-  // No earlier users can return, because the hash covers the auth revision.
+  // The hash covers the auth revision, so an equal hash means that nothing changed in between.
   let since = parts.users();
   for (let tried = 1; ; tried += 1) {
     const behind = peers.filter(({ id }) => !lacksUsers(id) && indexOf(id) < since.appliedIndex);
@@ -119,8 +128,8 @@ async function askForUsers(
 }
 
 /**
- * Has all voters read their whole stores. They begin together, because each then keeps its view
- * however long it takes, while a later start could follow another compaction.
+ * Makes all voters hash their whole stores. They begin at the same time, because each then keeps
+ * its view of the store however long it takes. A voter that began later might have compacted again.
  */
 async function compareKeys(
   parts: ComparisonParts,
@@ -148,8 +157,8 @@ async function compareKeys(
 }
 
 /**
- * Compares the hashes that the voters have kept of a compaction, which reads no store. A member
- * that has kept none begins to read its own, and the timeout ends that.
+ * Compares the hashes that the voters have kept from a compaction, so no store is read. A member
+ * that has not kept that hash begins to read its store, and the timeout ends that read.
  */
 export async function compareCompaction(
   parts: ComparisonParts,
@@ -198,7 +207,7 @@ async function askVoters(
   return (await Promise.all(answers)).flat();
 }
 
-/** Goes by the present members, because a hash can outlast a change of them. */
+/** Judges by the current members, because the membership can change while a hash is computed. */
 function judge(
   parts: ComparisonParts,
   peers: readonly ReachedPeer[],

@@ -27,13 +27,14 @@ export type ComparisonMonitorParts = ComparisonParts & {
 const compactionTriesMax = 3;
 
 /**
- * `--compare-members-time`: finds a member whose store differs. CORRUPT stops all writes, so unlike
- * etcd's checks this raises it only if two comparisons of whole stores blame the same member
- * beyond doubt. Any other lasting difference goes to the log and the metrics.
+ * Implements `--compare-members-time`, which finds a member whose store differs. CORRUPT stops all
+ * writes. So, unlike etcd's checks, this raises the alarm only if two comparisons of whole stores
+ * blame the same member beyond doubt. Any other lasting difference goes to the log and the metrics.
  *
- * The leader compares. Each member goes by its own record, so a new leader may compare early, but
- * neither an election nor a restart postpones a comparison. A member whose store is a copy compares
- * too, until it has found all voters equal: only then does it count towards a majority.
+ * The leader compares. Each member keeps its own record of the last comparison, so a new leader may
+ * compare early, but neither an election nor a restart postpones a comparison. A member whose store
+ * was copied from another member compares too, until it has found all voters equal. Only then does
+ * its hash count towards a majority.
  */
 export class ComparisonMonitor {
   record: ComparisonRecord = { equalAtMs: 0, differing: [] };
@@ -41,9 +42,12 @@ export class ComparisonMonitor {
   #compaction = { revision: 0, triesLeft: 0, differing: '' };
   /** A compaction has shown a difference, and no comparison of all stores has followed yet. */
   #isSuspicious = false;
-  /** Hashing is costly, so a comparison that settles nothing is repeated ever more rarely. */
+  /** Hashing is costly, so the wait doubles after each comparison that settles nothing. */
   #retry = { atMs: 0, waitMs: 0 };
-  /** The last copy that this member has compared. A new one does not wait for `#retry`. */
+  /**
+   * The index of the last copied store that this member has compared. A new copy is compared at
+   * once, without waiting for `#retry`.
+   */
   #copyIndex: number | undefined;
 
   constructor(parts: ComparisonMonitorParts) {
@@ -79,7 +83,7 @@ export class ComparisonMonitor {
     if (copyIndex !== this.#copyIndex) this.#retry = { atMs: 0, waitMs: 0 };
     this.#copyIndex = copyIndex;
     if (settings.followsCompactions && isLeader()) await this.#checkCompaction();
-    // A record from the future is that of a clock that was wrong.
+    // A record from the future was written while the clock was wrong.
     const ageMs = clock.wallMs() - this.record.equalAtMs;
     const isOld = this.record.equalAtMs === 0 || ageMs >= settings.intervalMs || ageMs < 0;
     const isDue = isOwnDuty || this.#isSuspicious || (settings.isPeriodic && isOld);
@@ -93,8 +97,8 @@ export class ComparisonMonitor {
   }
 
   /**
-   * A difference here proves nothing about the stores: the compaction may have deleted the damaged
-   * version, and it remembers the hashes of old keys instead of reading them again.
+   * A difference here proves nothing about the stores. The compaction may have deleted the damaged
+   * version, and it reuses the remembered hashes of old keys instead of reading them again.
    */
   async #checkCompaction(): Promise<void> {
     const own = this.#parts.lastCompaction();
@@ -159,7 +163,7 @@ export class ComparisonMonitor {
     for (const id of found.differing) raiseAlarm(id);
   }
 
-  /** A record that is not written only costs an earlier comparison after a restart. */
+  /** If the record cannot be written, the only cost is an earlier comparison after a restart. */
   async #keep(record: ComparisonRecord): Promise<void> {
     this.record = record;
     await this.#parts.writeRecord(record).catch((error: unknown) => {

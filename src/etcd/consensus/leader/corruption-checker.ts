@@ -227,8 +227,10 @@ export class CorruptionChecker {
   }
 
   /**
-   * Members can be blamed only if a quorum agrees, whether or not it includes the leader. A copy
-   * does not count. A member that cannot tell does, as in its own check: this only names a member.
+   * Members can be blamed only if a quorum agrees, whether or not it includes the leader. A store
+   * that was copied from another member does not count towards that quorum. A member that does not
+   * say whether it is a copy, such as Go etcd, counts as it does in etcd's own check. That is safe
+   * here, because the quorum decides only which member the alarm names.
    */
   #raiseForMinority(
     own: HashKvResult,

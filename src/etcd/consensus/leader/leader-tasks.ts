@@ -9,7 +9,7 @@ import type { AutoCompaction } from '../../config/config.ts';
 import { limits } from '../../config/limits.ts';
 import { type Compactor, createCompactor } from './auto-compaction.ts';
 
-/** Leases as the duties see them: expiry clocks run on the leader only. */
+/** The lessor as the leader's tasks see it. Leases expire only on the leader. */
 export interface ExpiringLeases {
   promote(extendMs: number, nowMs: number): void;
   demote(): void;
@@ -93,8 +93,9 @@ export class LeaderTasks {
   }
 
   /**
-   * A renewal may need the log, for a login or a checkpoint, so a stall pauses the leases. Any
-   * progress ends the pause, or slow syncs that follow each other closely would count as one hang.
+   * Pauses the leases while applying is stalled, because a renewal may need the log, for a login or
+   * a checkpoint. Any progress ends the pause. Otherwise a series of slow syncs would count as one
+   * long hang.
    */
   #pauseLeasesIfStalled(): void {
     const { clock, leases, isStalled, appliedIndex } = this.#options;

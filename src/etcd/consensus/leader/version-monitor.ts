@@ -62,7 +62,10 @@ export class VersionMonitor {
     void this.#decide();
   }
 
-  /** Asking every peer costs an idle cluster time, and delays the writes after an election. */
+  /**
+   * Whether the cluster version can change at all. Asking every peer for its version costs an idle
+   * cluster time, and delays the writes after an election.
+   */
   #mayChange(): boolean {
     const { clusterVersion, downgrade } = this.#options;
     const own = maybeParseVersion(servedEtcdVersion);

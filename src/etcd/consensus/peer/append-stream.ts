@@ -33,7 +33,10 @@ const kindMessage = 2;
  * each run of entries is encoded once per flush.
  */
 export class EntryFrames {
-  /** Keyed by the last entry: with the count it identifies the run (Log Matching). */
+  /**
+   * The key is the last entry. Together with the count, it identifies the run of entries (raft's
+   * Log Matching property).
+   */
   readonly #encoded = new Map<Entry, { readonly count: number; readonly bytes: Uint8Array }>();
 
   /** The result is shared between peers and must not be modified. */

@@ -121,7 +121,7 @@ export class HttpPeerTransport implements PeerTransport {
   sendSnapshot(message: Message, database: SnapshotDatabase): void {
     const peer = this.#peers.get(message.to);
     const full = this.#snapshots >= limits.peerSnapshotsMax;
-    // Raft also asks for a member that was added and has not started yet.
+    // Raft also asks to send a snapshot to a member that was added and has not started yet.
     if (peer?.activeSinceMs === undefined || full || this.#stop.signal.aborted) {
       database.close();
       this.#options.handlers.reportSnapshot(message.to, false);
@@ -175,7 +175,7 @@ export class HttpPeerTransport implements PeerTransport {
   }
 
   #noteTerm({ type, term }: Message): void {
-    // These name a term that may never begin.
+    // A pre-vote names a future term, which may never begin.
     if (type === MessageType.MsgPreVote || type === MessageType.MsgPreVoteResp) return;
     this.#term = term;
     for (const peer of this.#peers.values()) peer.dropAppendsBefore(term);

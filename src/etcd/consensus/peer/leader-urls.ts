@@ -12,14 +12,20 @@ type LeaderUrlsOptions = {
 /** Sends a request to the leader by one of its peer URLs, of which some may be dead. */
 export class LeaderUrls {
   readonly #options: LeaderUrlsOptions;
-  /** The latest last. They are tried after the others, so a silent URL delays only one request. */
+  /**
+   * The URLs that have failed, the most recent last. They are tried after the others, so a silent
+   * URL delays only one request.
+   */
   #failed: readonly string[] = [];
 
   constructor(options: LeaderUrlsOptions) {
     this.#options = options;
   }
 
-  /** Tries the next URL after a failure, or after `patienceMs`. An EtcdError is an answer. */
+  /**
+   * Tries the next URL after a failure, or after `patienceMs`. An EtcdError is the leader's answer,
+   * so it is thrown without trying another URL.
+   */
   async ask<T>(
     patienceMs: number,
     signal: AbortSignal | undefined,
@@ -34,7 +40,8 @@ export class LeaderUrls {
         return await send(url, signal === undefined ? timeout : AbortSignal.any([signal, timeout]));
       } catch (error) {
         if (error instanceof EtcdError) throw error;
-        // A caller that gives up counts too, or impatient ones would never get past a silent URL.
+        // The URL counts as failed even if the caller gave up. Otherwise callers with short
+        // deadlines would never get past a silent URL.
         this.#failed = [...this.#failed.filter((one) => one !== url && ordered.includes(one)), url];
         if (signal?.aborted === true) throw error;
         failure = error;

@@ -102,7 +102,10 @@ export async function fetchServing(
   return { clusterId, memberId, isServing: isServing === true };
 }
 
-/** Whether a member of this cluster completes a linearizable read, which this endpoint begins with. */
+/**
+ * Whether a member of this cluster can complete a linearizable read. It asks `/downgrade/enabled`,
+ * because that endpoint begins with such a read.
+ */
 export async function confirmsRead(
   url: string,
   clusterId: bigint,

@@ -27,9 +27,9 @@ import { readBody } from './http-responses.ts';
 import { ProxyRoutes } from './proxy-routes.ts';
 
 /**
- * Go closes idle connections at its deadline, so this side must close them earlier. Each lease call
- * that a follower forwards takes a connection. With few idle ones, every burst of such calls would
- * begin with hundreds of TLS handshakes, which hold up the heartbeats.
+ * Go etcd closes idle connections at its deadline, so this side must close them earlier. Each lease
+ * call that a follower forwards takes a connection. If few idle connections were kept, every burst
+ * of such calls would begin with hundreds of TLS handshakes, which delay the heartbeats.
  */
 const idle = { keepAlive: true, timeout: limits.peerDeadlineMs - 1_000, maxFreeSockets: 256 };
 
@@ -89,7 +89,10 @@ export class PeerDialer {
     return this.#request('single', url, path, options, this.#routes.proxyOf(url));
   }
 
-  /** A request that is not repeated waits for this, or it may miss a member behind a proxy. */
+  /**
+   * Resolves when the route to the URL is chosen. A request that will not be retried must wait for
+   * this, or it may fail to reach a member behind a proxy.
+   */
   routeChosen(url: string): Promise<void> | undefined {
     return this.#routes.chosen(url);
   }

@@ -83,7 +83,8 @@ async function serveServing(
   context: PeerEndpointContext,
 ): Promise<void> {
   if (request.method !== 'GET') return sendMethodNotAllowed(response, 'GET');
-  // This answer needs no flag, so a 404 also says that the member has no finding.
+  // A member gives this answer even without `--drain-when-unhealthy`. So a 404 below also says that
+  // the member has found no damage.
   if (context.handlers.isUnfit()) {
     return sendResponse(response, 503, 'text/plain', 'this member is damaged or stopping\n');
   }
@@ -115,7 +116,7 @@ export const peerServerOptions = {
   keepAliveTimeout: limits.peerDeadlineMs,
 } as const;
 
-/** Reports when Node's HTTP server closes this connection. It only listens. */
+/** Reports why Node's HTTP server closes this connection. It does not close anything itself. */
 export function reportServerClose(socket: Socket, endings: Endings): void {
   const { remote } = socketAddresses(socket);
   socket.on('timeout', () => endings.report('peer-idle', { remote }));

@@ -33,7 +33,10 @@ export async function peerHashes(
   return found;
 }
 
-/** Finds the other members that answer. Only etcd-ts names itself in its member list. */
+/**
+ * Finds the other members that answer. Only etcd-ts sends its own ID with the member list, which
+ * tells it from Go etcd.
+ */
 export async function reachPeers(options: PeerHashesOptions): Promise<readonly ReachedPeer[]> {
   const { memberId, clusterId, dialer, clock, requestTimeoutMs, stopping } = options;
   const reach = async ({ id, peerUrls }: Member): Promise<readonly ReachedPeer[]> => {

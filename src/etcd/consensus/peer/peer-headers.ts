@@ -6,9 +6,9 @@ import type { PeerIdentity } from './transport.ts';
 /** The oldest cluster version that any 3.x server supports. */
 const minClusterVersion = '3.0.0';
 /**
- * Go etcd and releases before 0.8 would ignore the role of a replica, and take writes. A replica
- * refuses their requests, which lack `X-Data-Format`, and claims to need this version so that they
- * refuse its own.
+ * Go etcd and releases before 0.8 would ignore that a cluster is a replica, and accept writes. So a
+ * replica refuses their requests, which lack `X-Data-Format`. It also claims to need this cluster
+ * version, so that they refuse the replica's requests.
  */
 const replicaMinVersion = '4.0.0';
 
@@ -39,8 +39,8 @@ export type Incompatibility =
   | 'a replica needs peers of etcd-ts 0.8 or later';
 
 /**
- * Whether the sender's version, cluster and first revision fit ours. A missing version header means
- * etcd 2.0, a malformed one is treated as too old instead of crashing, as Go does.
+ * Checks that the sender's version, cluster and first revision fit ours. A missing version header
+ * means etcd 2.0. A malformed header, which crashes Go etcd, is treated as too old.
  */
 export function findIncompatibility(
   headers: IncomingHttpHeaders,

@@ -221,8 +221,9 @@ export class PeerLink {
   }
 
   /**
-   * A stream to the peer stays open long after its death, so it counts only while the peer is
-   * heard. That lasts long enough to outweigh a dial that began before the peer was up.
+   * A stream to the peer stays open long after the peer has died, so it counts only if the peer was
+   * heard recently. That period is long enough to cover a failing dial that began before the peer
+   * was up.
    */
   #hasWorkingStream(): boolean {
     if (this.#readers.some(({ isOpen }) => isOpen)) return true;
@@ -231,8 +232,9 @@ export class PeerLink {
   }
 
   /**
-   * Makes raft probe, since appends may be lost. It would repeat all that is on its way, so that is
-   * not done while their stream is open. A gap there is found at the next heartbeat.
+   * Makes raft probe the follower, because appends may have been lost. Probing sends everything
+   * that is in flight again, so it is skipped while the stream for appends is open. A gap on that
+   * stream is found at the next heartbeat.
    */
   #reportLoss(): void {
     if (!this.#writers.msgapp.isAttached) this.#options.handlers.reportUnreachable(this.id);

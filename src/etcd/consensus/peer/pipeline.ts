@@ -48,7 +48,9 @@ export class Pipeline {
     return true;
   }
 
-  /** Removes the messages that no request carries yet, for a stream that has opened. */
+  /**
+   * Removes and returns the messages that no POST carries yet, so that a new stream can send them.
+   */
   takeWaiting(): readonly Message[] {
     return [...this.#others.waiting.splice(0), ...this.#entries.waiting.splice(0)];
   }

@@ -12,11 +12,14 @@ type Route = {
   firstTrial?: Promise<void>;
 };
 
-/** A firewall may drop direct connections, and a starting member gives a question one second. */
+/**
+ * How long the direct route is tried alone. It is short, because a firewall may silently drop
+ * direct connections, and a starting member waits only one second for an answer.
+ */
 const headStartMs = 250;
 const trialMs = 3_000;
 const trialPauseMs = 1_000;
-/** Far more URLs than a cluster has. Beyond this the oldest is tried anew. */
+/** Far more URLs than a cluster has. Beyond this, the oldest route is forgotten. */
 const routesMax = 256;
 
 /**

@@ -28,7 +28,7 @@ export async function serveMessage(
     return sendError(response, 400, 'error unmarshalling raft message');
   }
   context.metrics.receivedBytes(message.from, body.length);
-  // A MsgSnap is valid only together with its database.
+  // A MsgSnap is valid only together with its database, which POST /raft does not carry.
   const refused = message.type === MessageType.MsgSnap || context.handlers.step(message) !== 'ok';
   if (refused) {
     // Go answers and hangs up. 403 would make the sender believe it was removed and stop.

@@ -23,7 +23,7 @@ import { Upload } from './upload.ts';
  * A body that breaks off has no last chunk, so a truncated file is never taken for a whole one.
  */
 
-/** No socket buffers hold this much, so the receiver must be reading. */
+/** No socket buffers hold this much, so once this much is sent, the receiver must be reading. */
 const SURELY_READ_BYTES = 16 * 1024 * 1024;
 
 /**
@@ -49,7 +49,8 @@ export async function sendSnapshotTo(
       },
     });
     post.setNoDelay(true);
-    // A receiver that lost power after the last byte would otherwise be waited for in vain.
+    // Without keepalive, the sender would wait in vain for a receiver that lost power after the
+    // last byte.
     post.setSocketKeepAlive(true, limits.peerDeadlineMs);
     upload = new Upload(post, options.clock, 'peer-snapshot-stalled');
     const answered = statusOf(post);
@@ -119,8 +120,9 @@ function plain(chunk: Buffer): Uint8Array {
 }
 
 /**
- * A receiver gets long timeouts for its disk only once it has shown that it reads, which
- * "100 Continue" does. A proxy may accept a connection for a member that is not there.
+ * A receiver gets the long timeouts that its disk may need only once it has shown that it is
+ * reading, for example with "100 Continue". The connection alone proves nothing, because a proxy
+ * may accept it for a member that is not there.
  */
 async function writeBody(
   post: ClientRequest,

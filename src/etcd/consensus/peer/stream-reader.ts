@@ -51,7 +51,10 @@ export class StreamReader {
   readonly #events: StreamReaderEvents;
   readonly #stop = new AbortController();
   #running: Promise<void> | undefined;
-  /** Ticks since the last byte; bytes that waited while our own loop was busy reset it in time. */
+  /**
+   * Ticks since the last byte. Counting ticks instead of time lets bytes that arrived while this
+   * process was busy reset the count before it expires.
+   */
   #quietTicks = 0;
   #body: IncomingMessage | undefined;
 
@@ -181,14 +184,15 @@ export class StreamReader {
 }
 
 /**
- * Takes a body that ends with its connection straight from the socket, which spares each message
- * the HTTP parser and a second stream. Go etcd, proxies and earlier versions send chunks.
+ * If the body ends with its connection, this reads it straight from the socket, which saves the
+ * HTTP parser and a second stream for each message. Go etcd, proxies and earlier releases send
+ * chunked bodies, which are read the usual way.
  */
 function onBodyData(body: IncomingMessage, take: (chunk: Buffer) => void): void {
   const { headers, socket } = body;
   body.on('data', take);
   if ('transfer-encoding' in headers || 'content-length' in headers) return;
-  // What came with the headers goes first: `read` emits it as data.
+  // The bytes that arrived with the headers must go first. `read` emits them as data.
   while (body.read() !== null);
   socket.removeAllListeners('data').on('data', take).resume();
 }

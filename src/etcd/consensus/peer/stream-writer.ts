@@ -16,8 +16,9 @@ export type StreamWriterEvents = {
 };
 
 /**
- * The sending half of one stream: the body of a GET that the peer opened. Everything between two
- * flushes leaves in one write. What a slow link cannot take yet waits here, and follows in slices.
+ * The sending half of one stream, which is the response body of a GET that the peer opened. All
+ * messages between two flushes leave in one write. Messages that a slow link cannot take yet wait
+ * here, and are sent in slices.
  */
 export class StreamWriter {
   readonly #newEncoder: () => StreamEncoder;
@@ -63,7 +64,7 @@ export class StreamWriter {
   send(message: Message): boolean {
     if (this.#response === undefined) return false;
     const waiting = this.#waiting;
-    // Raft sends a lagging follower an empty append at every heartbeat. The newest says it all.
+    // Raft sends a lagging follower an empty append at every heartbeat. Only the newest is needed.
     if (isEmptyAppend(message) && isEmptyAppend(waiting.at(-1))) waiting.pop();
     if (waiting.length >= limits.peerStreamQueueMax) return false;
     if (this.#waitingBytes > this.#waitingBytesMax) return false;
@@ -72,7 +73,9 @@ export class StreamWriter {
     return true;
   }
 
-  /** Drops the waiting appends of an ended leadership. They would delay those of the next. */
+  /**
+   * Drops the waiting appends of earlier terms, which would only delay the appends of this term.
+   */
   dropAppendsBefore(term: number): void {
     this.#waiting = this.#waiting.filter((m) => m.type !== MessageType.MsgApp || m.term >= term);
     this.#waitingBytes = this.#waiting.reduce((sum, message) => sum + bytesOf(message), 0);
@@ -88,7 +91,8 @@ export class StreamWriter {
 
   /**
    * Called at every link tick. Sends a link heartbeat and checks the write deadline. A full socket
-   * takes more only after megabytes have left it, so a peer that is heard gets the time for that.
+   * accepts more only after megabytes have left it, so the deadline is extended by that time if the
+   * peer is known to be alive.
    */
   tick(isPeerHeard: boolean): void {
     const response = this.#response;
@@ -138,8 +142,9 @@ export class StreamWriter {
   #write(response: ServerResponse, bytesMax: number): void {
     const output = outputOf(response);
     const rest = this.#rest;
-    // Uncork to send now, in parallel with our WAL write. Node would wait for the end of the turn.
-    // A single chunk that goes straight to the socket leaves at once without that.
+    // Cork and uncork, so that the bytes leave now, in parallel with our WAL write. Otherwise Node
+    // would wait for the end of the turn. A single chunk that is written straight to the socket
+    // leaves at once anyway.
     const socket = rest.length === 1 && output !== response ? undefined : response.socket;
     let hasRoom = true;
     socket?.cork();

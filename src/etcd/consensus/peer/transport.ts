@@ -36,8 +36,8 @@ export interface PeerHandlers {
   reportUnreachable(id: bigint): void;
   reportSnapshot(id: bigint, ok: boolean): void;
   /**
-   * A stream from a running peer broke. `refused`: its port does not even listen any more, so the
-   * process is gone. Called at most once with each reason until the peer is back.
+   * A stream from a running peer broke. With `refused`, its port is closed too, so the process is
+   * gone. Called at most once with each reason until the peer is back.
    */
   peerDisconnected(id: bigint, evidence: DisconnectEvidence): void;
   /** Stores the database, durably, then steps the message. Rejects when either fails. */
@@ -72,7 +72,10 @@ export type PeerHashKv = {
   readonly hash: number;
   readonly compactRevision: number;
   readonly hashRevision: number;
-  /** Our extension, for a revision without live keys: the hash of a compaction there. */
+  /**
+   * Our extension, sent for a revision without live keys: the hash that a compaction at that
+   * revision would have.
+   */
   readonly compactionHash?: number;
   /** Our extension: see `StoreHash`. */
   readonly isCopy?: boolean;

@@ -8,7 +8,7 @@ import { LocalCloseError } from './local-close-error.ts';
 export const sliceBytes = 1024 * 1024;
 /** Linux's largest send buffer by default. The progress of these bytes cannot be seen. */
 const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
-/** 1 Mbit/s. */
+/** The slowest supported link, 1 Mbit/s. */
 const SLOWEST_BYTES_PER_MS = 125;
 
 /** How long the slowest supported link needs to drain the socket's buffer after `sentBytes`. */
@@ -45,7 +45,10 @@ export class Upload {
     }
   }
 
-  /** Replaces the deadline. The timeout begins when the buffered bytes must have left. */
+  /**
+   * Replaces the deadline. The timeout starts once the slowest link would have sent the bytes that
+   * the socket has buffered.
+   */
   expectProgress(timeoutMs: number): void {
     if (this.#isDone) return;
     const waitMs = timeoutMs + socketDrainMs(this.#sentBytes);

@@ -21,7 +21,8 @@ export function receiveAppend(core: Core, m: Message): void {
     const isOnlyCommit =
       m.index === index && index === core.acceptedIndex && commit > log.committed;
     log.commitTo(commit);
-    // The answer would repeat the last one. If that was lost, the leader asks again at a heartbeat.
+    // The answer would only repeat the previous one. If that answer was lost, the leader asks again
+    // after a heartbeat.
     if (isOnlyCommit) return;
     core.acceptedIndex = index;
     core.emitAfterAppend({ type: MessageType.MsgAppResp, to: m.from, index });

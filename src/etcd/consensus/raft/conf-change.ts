@@ -37,7 +37,7 @@ export function applyConfChange(core: Core, change: ConfChange): ConfState {
  */
 export function hasUnappliedConfChange(core: Core): boolean {
   for (let index = core.log.applied + 1; index <= core.log.committed; index += 1) {
-    // A snapshot that is being installed has overtaken these; it blocks campaigns by itself.
+    // A snapshot that is being installed has replaced these entries, and itself blocks campaigns.
     if (index < core.log.firstIndex) continue;
     if (core.log.entryAt(index).type !== EntryType.EntryNormal) return true;
   }
@@ -81,8 +81,8 @@ function resetMembers(tracker: Tracker): void {
 }
 
 /**
- * A smaller quorum may commit more; a new member is probed at once. A leader that removed itself
- * goes on until another takes over: it has to bring the change to the others.
+ * A smaller quorum may commit more, and a new member is probed at once. A leader that removed
+ * itself keeps leading until another member takes over, because it has to replicate the change.
  */
 function afterChangeOnLeader(core: Core): void {
   if (!maybeCommit(core)) broadcastAppends(core, 'news');

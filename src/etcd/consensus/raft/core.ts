@@ -19,7 +19,7 @@ type Suspicion = {
   term: number;
   /** Ticks until this member may ask for pre-votes again. */
   waitTicks: number;
-  /** It has asked for pre-votes as a follower, and counts the answers. */
+  /** True if this member, still a follower, has asked for pre-votes and counts the answers. */
   isAsking: boolean;
 };
 
@@ -48,11 +48,12 @@ export class Core {
   electionTimeout = 0;
   ticksSinceLeaderHeard = 0;
   /**
-   * The state is loading a snapshot. The member votes and takes entries, but could not serve as a
-   * leader, so it campaigns only if no other member wins for a while: its log may be the longest.
+   * True while the state is loading a snapshot. The member votes and accepts entries, but could not
+   * serve as a leader. It still campaigns if no other member wins for a while, because its log may
+   * be the longest.
    */
   isLoading = false;
-  /** Outlasts changes of term, until a leader is heard or this member leads. */
+  /** A suspicion survives changes of term. It ends when a leader is heard or this member leads. */
   suspicion: Suspicion | undefined;
   /** Sent in the otherwise unused `rejectHint` of heartbeats; see `Raft.askForSuspicionTimeout`. */
   suspicionTimeoutMs = 0;

@@ -96,8 +96,9 @@ function campaign(core: Core, kind: Campaign): void {
 }
 
 /**
- * Sends vote requests. Unlike pre-votes, real ones wait for the disk: they imply this member's own
- * vote, and if a crash shortened its log, late answers could elect it on a false claim.
+ * Sends vote requests. Unlike pre-votes, real requests wait for the disk, because they imply this
+ * member's own vote. They also state its last index. If a crash then shortened the log, late
+ * answers could elect the member for entries that it no longer has.
  */
 export function requestVotes(core: Core, type: MessageType, term: number, kind: Campaign): void {
   for (const to of core.tracker.voters) {

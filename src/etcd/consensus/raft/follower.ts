@@ -79,8 +79,9 @@ function hearLeader(core: Core, lead: bigint): void {
 }
 
 /**
- * A member's proposal shows its peers that it has run, so its own disk must show that first, by a
- * term above the founding one. After a crash it would otherwise seem to have lost its log.
+ * A proposal shows the peers that this member has run. Its own disk must show that first, by a term
+ * above 1, the term of a new cluster. Otherwise, after a crash, the member would seem to have lost
+ * its log.
  */
 function mayPropose({ stableTerm, term }: Core): boolean {
   return stableTerm > 1 || stableTerm === term;

@@ -111,7 +111,7 @@ function appendAccepted(core: Core, m: Message, progress: Progress): void {
   } else if (progress.state === 'probe') {
     progress.becomeReplicate();
   } else if (progress.match + 1 >= core.log.firstIndex) {
-    // Whatever snapshot it installed, the log can take over from there.
+    // Whichever snapshot the follower has installed, the log has all the entries after it.
     progress.becomeProbe();
     progress.becomeReplicate();
   }

@@ -33,12 +33,15 @@ import { suspectLeader } from './suspicion.ts';
 
 /**
  * One member of a raft cluster as a pure state machine, compatible on the wire with etcd's. It does
- * no I/O and has no clock: `tick` is time, `step` is the network, and everything that is to be done
+ * no I/O and has no clock: `tick` is time, `step` is the network, and all the work for the caller
  * comes out of `takeReady`.
  *
- * The caller's turn: hand in what came, then `takeReady` until it gives undefined. It writes
- * `append` and then calls `appendDone`; sends `send` at once and `append.thenSend` after the sync;
- * applies `apply` (with `applyConfChange` for conf changes) and then calls `appliedTo`.
+ * In each turn, the caller passes in the ticks, messages and proposals that have arrived, and then
+ * calls `takeReady` until it returns undefined. For each `Ready`, the caller:
+ *
+ * - sends `send` at once;
+ * - writes `append`, and after the sync calls `appendDone` and sends `append.thenSend`;
+ * - applies `apply`, with `applyConfChange` for conf changes, and then calls `appliedTo`.
  */
 export class Raft {
   readonly #core: Core;
@@ -71,8 +74,8 @@ export class Raft {
   }
 
   /**
-   * Lets `count` ticks pass at once. A member that starts skips the wait for a leader it has
-   * no reason to expect (etcd's initial-election-tick-advance).
+   * Lets `count` ticks pass at once. A starting member uses this to shorten its wait for a leader
+   * that may not exist (etcd's initial-election-tick-advance).
    */
   advanceTicks(count: number): void {
     for (let i = 0; i < count; i += 1) this.tick();
@@ -84,9 +87,9 @@ export class Raft {
   }
 
   /**
-   * On a follower the proposals travel to the leader: accepted does not mean that they commit. They
-   * enter the log in the current term or never. Their message names that term, and every raft,
-   * etcd's too, ignores a message from an earlier one.
+   * A follower forwards the proposals to the leader, so `accepted` does not mean that they will
+   * commit. They enter the log in the current term or never, because their message names that term,
+   * and every raft, including etcd's, ignores a message from an earlier term.
    */
   propose(data: readonly Uint8Array[]): StepResult {
     const { role, term, log } = this.#core;
@@ -101,15 +104,17 @@ export class Raft {
     return this.#propose(entries);
   }
 
-  /** A second change while one is unapplied becomes an empty entry: it is accepted and lost. */
+  /**
+   * If an earlier conf change is not applied yet, this one is accepted but becomes an empty entry.
+   */
   proposeConfChange(change: ConfChangeInit): StepResult {
     const type = EntryType.EntryConfChange;
     return this.#propose([{ type, term: 0, index: 0, data: encodeConfChange(change) }]);
   }
 
   /**
-   * Asks for an index that is safe to read at; it comes in `Ready.reads` under this id, or never:
-   * the caller asks again with a new id. Ids must not be reused.
+   * Asks for an index that is safe to read at. The answer appears in `Ready.reads` under this id.
+   * It may never come, and the caller then asks again with a new id. Ids must not be reused.
    */
   readIndex(requestId: Uint8Array): StepResult {
     const request = { type: EntryType.EntryNormal, term: 0, index: 0, data: requestId };
@@ -131,7 +136,7 @@ export class Raft {
     return this.#core.role === 'leader' && this.#core.tracker.takeQuorumHeard(this.#core.id);
   }
 
-  /** Tells whether the caller is loading a snapshot; see `Core.isLoading`. */
+  /** Tells raft whether the caller is loading a snapshot; see `Core.isLoading`. */
   setLoading(isLoading: boolean): void {
     this.#core.isLoading = isLoading;
   }
@@ -141,7 +146,10 @@ export class Raft {
     return this.#core.log.pendingSnapshot === snapshot;
   }
 
-  /** Stops defending the leader; true when there was one to forget (see follower.ts). */
+  /**
+   * Forgets the leader, so that this member may vote for another one at once (see follower.ts).
+   * Returns true if there was a leader to forget.
+   */
   forgetLeader(): boolean {
     return forgetLeader(this.#core);
   }
@@ -155,7 +163,7 @@ export class Raft {
     return this.#core.suspicion !== undefined;
   }
 
-  /** Heartbeats tell followers not to suspect this member before so long a silence. */
+  /** Sets the silence after which followers may suspect this leader. Heartbeats carry the value. */
   askForSuspicionTimeout(ms: number): void {
     this.#core.suspicionTimeoutMs = ms;
   }
@@ -166,24 +174,26 @@ export class Raft {
   }
 
   /**
-   * Everything there is to do since the last call; undefined when there is nothing. Without
-   * `mayApply` committed entries stay for a later call.
+   * Returns all the work that has arisen since the last call, or undefined if there is none. If
+   * `mayApply` is false, committed entries are kept for a later call.
    */
   takeReady(mayApply = true): Ready | undefined {
     return this.#ready.take(mayApply);
   }
 
-  /** The next Ready has entries to apply, if it may. */
+  /** True if committed entries are waiting to be handed out in a `Ready`. */
   get hasEntriesToApply(): boolean {
     return this.#core.log.hasCommitted;
   }
 
-  /** A follower could commit more than it was told: `sendCommit` should be called soon. */
+  /** True if a follower has not been told the latest commit index. Call `sendCommit` soon. */
   get hasUnsentCommit(): boolean {
     return this.#core.hasUnsentCommit;
   }
 
-  /** Tells followers that commits up to `index` happened, if nothing told them meanwhile. */
+  /**
+   * Sends the commit index to the followers that have not yet been told that `index` is committed.
+   */
   sendCommit(index: number): void {
     const core = this.#core;
     core.hasUnsentCommit = false;
@@ -193,8 +203,8 @@ export class Raft {
   }
 
   /**
-   * Names an unconfirmed read for which only the quickest followers were asked, or is 0. If it
-   * stays the same for long, `askAllFollowers` should be called.
+   * Identifies an unconfirmed read for which only the quickest followers were asked, or is 0 if
+   * there is none. If the value stays the same for long, call `askAllFollowers`.
    */
   get partlyAskedRead(): number {
     return this.#core.readOnly.partlyAsked;
@@ -205,7 +215,10 @@ export class Raft {
     if (core.readOnly.giveUpOnQuickest()) core.readsWaiting = true;
   }
 
-  /** `work` is on disk, its snapshot installed. `work` must be the one handed out last. */
+  /**
+   * Reports that `work` is on disk, and that its snapshot is installed. `work` must be the last one
+   * that a `Ready` has handed out.
+   */
   appendDone(work: AppendWork): void {
     const stable = this.#ready.appendDone(work);
     const core = this.#core;
@@ -219,7 +232,7 @@ export class Raft {
     }
   }
 
-  /** False for entries that were taken to be applied, and that a snapshot has replaced since. */
+  /** False if the entries were handed out to be applied, and a snapshot has replaced them since. */
   startsAtNextUnapplied(entries: readonly Entry[]): boolean {
     return this.#core.log.startsAtNextUnapplied(entries);
   }
@@ -228,7 +241,7 @@ export class Raft {
   appliedTo(index: number): void {
     releaseBytes(this.#core, index);
     this.#core.log.appliedTo(index);
-    // A leader still sends these entries, and drops them soon.
+    // A leader does not pack its applied entries, because it still sends them, and drops them soon.
     if (this.#core.role !== 'leader') this.#core.log.packApplied();
   }
 
@@ -290,13 +303,19 @@ export class Raft {
     return this.#core.log.lastTerm;
   }
 
-  /** The highest index that every member has, as the leader knows or has told; otherwise 0. */
+  /**
+   * The highest index that every member has. A follower knows it only from the leader. It is 0 if
+   * it is unknown.
+   */
   get replicatedIndex(): number {
     const core = this.#core;
     return core.role === 'leader' ? replicatedIndexOf(core) : core.heardReplicatedIndex;
   }
 
-  /** Up to here a leader has sent its log to every follower that is taking entries. */
+  /**
+   * On a leader, the index up to which the log has been sent to every follower that accepts
+   * entries.
+   */
   get sentIndex(): number {
     return this.#core.role === 'leader' ? sentIndexOf(this.#core) : this.lastIndex;
   }
@@ -313,8 +332,9 @@ export class Raft {
   }
 
   /**
-   * Term, vote and commit index now. A snapshot marker in the WAL is valid only with a hard state
-   * whose commit has reached it, and a commit that moved alone may not be written yet.
+   * The current term, vote and commit index. The WAL may lag behind them, because a change of only
+   * the commit index is not written at once. A snapshot marker in the WAL is valid only with a hard
+   * state whose commit index has reached it.
    */
   hardState(): HardState {
     const { term, vote, log } = this.#core;

@@ -39,8 +39,9 @@ export function answerConfirmed(core: Core): void {
 }
 
 function startRead(core: Core, m: Message): void {
-  // The member that asked was in this term after its read began, just as if it had answered a
-  // heartbeat. Only etcd-ts from 0.9 on names its term (docs/adr/0033-fewer-messages.md).
+  // The follower's request shows that it was still in this term after its read began, just as an
+  // answer to a heartbeat would. Only etcd-ts from 0.9 on names its term in the request
+  // (docs/adr/0033-fewer-messages.md).
   if (core.tracker.isQuorum(core.id, m.logTerm === core.term ? m.from : core.id)) {
     answerRead(core, m, core.log.committed);
     return;
@@ -66,8 +67,8 @@ function answerRead(core: Core, request: Message, index: number): void {
 }
 
 /**
- * The answer carries the commit index as a heartbeat does. An append with it would be a third
- * message, and could wait behind large entries.
+ * The answer carries the commit index, as a heartbeat does. Sending it in an append would take a
+ * third message, which could wait behind large entries.
  */
 function tellCommit(core: Core, to: bigint): number {
   const progress = core.tracker.progress.get(to);

@@ -6,11 +6,13 @@ export type PendingRead = { readonly request: Message; readonly index: number };
 
 /**
  * Linearizable reads without log entries (dissertation section 6.4). Reads are numbered from 1 in
- * each leadership; heartbeats carry the number of the newest one, and an answer that echoes n
- * confirms that this leader was still followed after read n was accepted, hence all reads up to n.
+ * each leadership, and heartbeats carry the number of the newest read. An answer that echoes n
+ * confirms that this leader was still followed after read n was accepted, and so confirms all reads
+ * up to n.
  *
- * The followers that have confirmed a read first are asked alone for the next ones. All take part
- * again after `raceAgain`, and all are asked until then if those few keep a read waiting.
+ * The followers that were quickest to confirm a read are the only ones asked for the next reads. If
+ * they keep a read waiting, all followers are asked for every read. `raceAgain` starts over, and
+ * finds the quickest followers anew.
  */
 export class ReadOnly {
   readonly #limit: number;
@@ -23,7 +25,7 @@ export class ReadOnly {
 
   /** The members whose answers have made a quorum first. */
   #quickest: readonly bigint[] | 'unknown' | 'too-slow' = 'unknown';
-  /** The newest read for which only they were asked. */
+  /** The newest read for which only the quickest followers were asked. */
   #lastPartlyAsked = 0;
   #partlyAsked = 0;
 
@@ -35,7 +37,10 @@ export class ReadOnly {
     return this.#unconfirmed.length + this.#postponed.length >= this.#limit;
   }
 
-  /** A read that waits for the quickest followers alone, or 0. It stays until it is confirmed. */
+  /**
+   * The number of a read for which only the quickest followers were asked, or 0. The value does not
+   * change until that read is confirmed.
+   */
   get partlyAsked(): number {
     return this.#partlyAsked;
   }

@@ -14,8 +14,9 @@ export class ReadyBuilder {
   #hardState: HardState;
   #soft: SoftState = { lead: 0n, role: 'follower' };
   /**
-   * A changed commit index is written with the next entries, or after a whole tick without any. It
-   * need not be durable, and a write of its own costs the entries that follow a separate sync.
+   * A changed commit index is written with the next entries, or after a whole tick without entries.
+   * It need not be durable, and writing it alone would make the entries that follow wait for a
+   * separate sync.
    */
   #ticksSinceWrite = 0;
 

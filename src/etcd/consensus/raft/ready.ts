@@ -21,9 +21,10 @@ export type Ready = {
 };
 
 /**
- * One write to stable storage, in this order: snapshot (state and log position), entries (which
- * replace everything from the first one's index on), hard state. `thenSend` holds promises about
- * this write: a crash before the sync must leave them unsent.
+ * One write to stable storage, in this order: the snapshot (state and log position), the entries
+ * (which replace everything from the first one's index on), and the hard state. The messages in
+ * `thenSend`, such as votes and acknowledgements, promise that this write is durable, so they must
+ * not be sent before the sync.
  */
 export type AppendWork = {
   readonly entries: readonly Entry[];

@@ -101,9 +101,9 @@ export function sentIndexOf({ id: self, log, tracker }: Core): number {
 }
 
 /**
- * etcd neither sets nor reads two of these fields: `index` tells followers which entries no member
- * can need from them, and `reject` tells one that its answers have not arrived for an election
- * timeout.
+ * Heartbeats use two fields that etcd neither sets nor reads. `index` tells a follower which
+ * entries every member has, so that it need not keep them. `reject` tells a follower that its
+ * answers have not arrived for an election timeout.
  */
 export function broadcastHeartbeats(core: Core, only?: readonly bigint[]): void {
   const context = core.readOnly.heartbeatContext();

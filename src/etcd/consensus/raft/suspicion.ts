@@ -4,15 +4,18 @@ import { type Core, idText } from './core.ts';
 import { handleVoteRequest, requestVotes, startElection } from './election.ts';
 import { becomeFollower } from './roles.ts';
 
-/*
- * An election before the timeout, on the members' own evidence (docs/adr/0008-failover.md).
+/**
+ * Starts an election before the election timeout, on the members' own evidence that the leader is
+ * dead (docs/adr/0008-failover.md).
  *
  * A follower that suspects its leader still follows it, but grants pre-votes and asks for them. It
- * forgets the leader only once a quorum has granted them, so a suspicion that no quorum shares
- * changes nothing. A message of a leader ends the suspicion, and so does one election timeout.
+ * forgets the leader only once a quorum has granted its pre-vote, so a suspicion that no quorum
+ * shares changes nothing. The suspicion ends with a message from a leader, or after one election
+ * timeout.
  *
- * The followers of a dead leader suspect it at the same moment. To avoid a split vote, each grants
- * a pre-vote only to a better candidate than itself, and answers a worse one by asking again.
+ * The followers of a dead leader all suspect it at the same moment. To avoid a split vote, each
+ * grants a pre-vote only to a better candidate than itself. It rejects a worse candidate, and asks
+ * for pre-votes again itself.
  */
 
 /** Ticks that an election gets before it is tried again. It needs two syncs and a round trip. */
@@ -66,7 +69,8 @@ function ask(core: Core): void {
   if (suspicion === undefined) return;
   if (suspicion.term !== core.term) waitForElection(core);
   if (suspicion.waitTicks > 0 || !mayStand(core)) return;
-  // The requests of a candidate leave after its sync, and a slow disk is no reason to start over.
+  // A candidate sends its vote requests only after its sync. A slow disk is no reason to start the
+  // election again.
   if (core.role === 'candidate' && core.tracker.tallyVotes().granted === 0) {
     return waitForElection(core);
   }

@@ -41,7 +41,10 @@ import { grantLeases, type LaterHistory, withLaterHistory } from './later-histor
 import { NewDataDir } from './new-data-dir.ts';
 import type { PrefixKeys } from './prefix-keys.ts';
 
-/** The first members of the new cluster, in the words of etcd's flags. They decide all IDs. */
+/**
+ * The initial members of the new cluster, as etcd's flags give them. These values determine the
+ * cluster ID and all member IDs.
+ */
 export type NewMember = {
   readonly name: string;
   readonly initialCluster: string;
@@ -56,14 +59,16 @@ export const defaultMember: NewMember = {
   peerUrls: 'http://localhost:2380',
 };
 
-/** Says which data directory to make of a snapshot. */
+/** Describes the data directory that a restore creates from a snapshot. */
 export type RestoreRequest = {
   readonly member: NewMember;
   readonly dataDir: string;
   /** Empty or absent if the log lies in the data directory. */
   readonly walDir?: string;
   readonly skipsHashCheck?: boolean;
-  /** The revision grows by this much, and everything up to the new one counts as compacted. */
+  /**
+   * The revision is raised by this much, and all revisions below the new one count as compacted.
+   */
   readonly bump?: number;
   /** The raft term that the member begins with; 1 by default. */
   readonly term?: number;
@@ -76,7 +81,7 @@ export type RestoreRequest = {
 export type Restored = Identity & { readonly revision: number };
 type Reporting = { readonly log: Log; readonly progress: Progress };
 
-/** What a backup destination adds to a snapshot. */
+/** What a restore from a backup destination knows in addition to the snapshot file. */
 export type FromBackup = {
   readonly historyId: string;
   /** The restored data reaches at least this revision, even if compaction left no record of it. */
@@ -85,7 +90,10 @@ export type FromBackup = {
   readonly history: LaterHistory | undefined;
   /** Replaces the snapshot's users and roles. */
   readonly access?: AccessState | undefined;
-  /** Only these keys and their leases are written, so no other data is on the disk at any time. */
+  /**
+   * Set when a prefix moves to a cluster of its own. Only its keys and their leases are written, so
+   * the rest of the snapshot never reaches the new data directory.
+   */
   readonly moved?: { readonly keys: PrefixKeys; readonly fromClusterId: string };
 };
 
@@ -93,11 +101,14 @@ export type FromBackup = {
 export type Seed = {
   readonly record: ReplicaRecordInit;
   readonly quotaBytes: number;
-  /** The replica's users, from the snapshot's and the restored ones. Undefined keeps the latter. */
+  /**
+   * Chooses the replica's users and roles, given those in the snapshot file and those that have
+   * been restored. If it returns undefined, the restored ones stay.
+   */
   readonly access?: (snapshot: AccessState, restored: AccessState) => AccessState | undefined;
 };
 
-/** A seed would leave too little of its quota. */
+/** The store of a new replica would leave too little of its quota free. */
 export class QuotaTooSmall extends DbRefusal {
   readonly storeBytes: number;
   readonly neededBytes: number;
@@ -235,7 +246,10 @@ function copyAttachedLeases(file: BboltFile, txn: WriteTxn): void {
   }
 }
 
-/** Only a seed makes a replica. The source's alarms would block it, and nothing would lift them. */
+/**
+ * Marks the store as a replica if there is a seed, and removes such a mark otherwise. A replica
+ * drops the source's alarms, because they would block its writes and nothing would disarm them.
+ */
 function setRole(backend: Store, seed: Seed | undefined): void {
   if (seed === undefined) return backend.write((txn) => txn.delete('meta', replicaKey));
   if (backend.sizeBytes() > seededShareMax * seed.quotaBytes)
@@ -250,7 +264,10 @@ function setRole(backend: Store, seed: Seed | undefined): void {
 
 const seededShareMax = 0.9;
 
-/** The file's buckets without the old members, and optionally with a bump or with few keys. */
+/**
+ * The snapshot's buckets without the old members. If the request asks for it, the keys also get a
+ * revision bump or later history, or are limited to a prefix.
+ */
 export class RestoredBuckets implements BucketImport {
   readonly #file: BboltFile;
   readonly #bump: number;

@@ -56,7 +56,10 @@ export type Outcome =
       readonly rest?: readonly Uint8Array[];
       readonly revision: number;
     }
-  /** `MvccStore.readAnswer` must get `read` before anything else is applied. */
+  /**
+   * The response is still to be read. Pass `read` to `MvccStore.readAnswer` before anything else is
+   * applied.
+   */
   | { readonly kind: 'unread'; readonly read: () => ReadSteps<Encoded>; readonly revision: number }
   | { readonly kind: 'error'; readonly error: EtcdError | StatusError }
   | { readonly kind: 'none' };
@@ -73,7 +76,10 @@ export class AppliedEntry {
   outcome: Outcome = none;
   /** For watchers, in (main, sub) order. */
   changes: readonly Change[] = noChanges;
-  /** True if `changes` is empty because they were too many. Watchers then read the history. */
+  /**
+   * True if the entry made too many changes to keep, so `changes` is empty. Watchers then read the
+   * changes from the history.
+   */
   hasSpilled = false;
   /** The empty entry that starts a leader's term: the leader promotes its lessor after it. */
   leaderNoop = false;
@@ -112,12 +118,15 @@ export type DecodedRequest = { readonly put?: PutRequest; readonly txn?: TxnRequ
 /** A request that this member proposed and whose caller is still waiting. */
 export type OwnRequest = { readonly requestId: bigint; readonly request: DecodedRequest };
 
-/** An entry that is applied in slices. Nothing shows any of it until the last one. */
+/** An entry that is applied in slices. Readers see none of its changes until the last slice. */
 export type LongEntry = {
   readonly request: InternalRaftRequest;
   /** 0n when no caller on this member is waiting. */
   readonly requestId: bigint;
-  /** Runs one slice, and returns the result after the last. Await the backend's `room` between. */
+  /**
+   * Runs one slice. Only the last slice returns the result. Await the backend's `room` between two
+   * slices.
+   */
   slice(keysMax: number): AppliedEntry | undefined;
   /** Gives the entry up, after an error that stops the member. */
   fail(error: Error): void;
@@ -125,7 +134,10 @@ export type LongEntry = {
 
 type LongParts = Pick<Batch, 'isAwaited' | 'timing'> & {
   readonly nowMs: number;
-  /** With more changes than this, all go to `spilled` as they are made, and none is kept. */
+  /**
+   * Once the entry has made more changes than this, all of its changes are passed to `spilled` as
+   * they are made, and none is kept.
+   */
   readonly changesMax: number;
   readonly spilled: (changes: readonly Change[]) => void;
 };
@@ -142,7 +154,7 @@ type Batch = {
   readonly timing: Pick<RequestTiming, 'applied'>;
   readonly scheduled: Scheduled[];
   readonly entryKeysMax: number;
-  /** The keys that its entries may have visited. */
+  /** An estimate of the keys that the batch's entries have visited. */
   keys: number;
 };
 
@@ -241,7 +253,10 @@ export class Applier {
     return applied;
   }
 
-  /** Begins an entry that `applyBatch` has left. A crash before its last slice loses all of it. */
+  /**
+   * Begins to apply an entry that `applyBatch` found too long. A crash before the last slice loses
+   * all of its changes, and the entry is applied again from the log.
+   */
   beginLong(entry: Entry, parts: LongParts): LongEntry {
     const { backend, store } = this.#state;
     const { answerBytesMax = limits.answerBytesMax } = this.#options;
@@ -331,7 +346,10 @@ export class Applier {
     return applied;
   }
 
-  /** etcd 3.6 stops here. That would let one v2 client of a 3.5 member end all of ours for good. */
+  /**
+   * etcd 3.6 stops at a v2 write. If etcd-ts did too, a single v2 client of a 3.5 member could stop
+   * every etcd-ts member of the cluster for good.
+   */
   #warnOfV2Write({ index }: Entry): void {
     if (this.#hasMetV2Write) return;
     this.#hasMetV2Write = true;
@@ -349,7 +367,7 @@ export class Applier {
       const { body } = effect;
       const refusal = this.#refusalOf(context, request, sizeBytes, applied);
       applied.outcome = refusal ?? { kind: 'answer', body, revision: context.write.revision };
-      // A kilobyte of a response takes about as long as a key.
+      // Encoding a kilobyte of a response takes about as long as visiting a key.
       batch.keys += body.length >>> 10;
       noteEffects(batch, effect, applied);
     } catch (error) {
@@ -429,7 +447,10 @@ export class Applier {
     applied.membersChanged = true;
   }
 
-  /** Only a voter raises it: a member that is still joining must not stop the cluster's writes. */
+  /**
+   * Only a voter raises the alarm, because a member that is still joining must not stop the
+   * cluster's writes.
+   */
   #alarmToRaise(): AlarmRequest | undefined {
     const { alarms, membership } = this.#state;
     if (alarms.has(AlarmType.NOSPACE)) return undefined;
@@ -468,7 +489,8 @@ function isLong(batch: Batch, request: InternalRaftRequest, { requestId }: Appli
 /** The outcome of a rejected request. Any other error is thrown again. */
 function rejection({ write, index }: ApplyContext, error: unknown): Outcome {
   if (!(error instanceof EtcdError) && !(error instanceof StatusError)) throw error;
-  // The other members apply the entry, so this one may not refuse it.
+  // The other members apply the entry. If this member refused it because of local damage, its state
+  // would differ from theirs.
   if (error instanceof DamageError) throw error;
   if (write.hasChanged) throw broken(`refused entry ${index} changed something`);
   return { kind: 'error', error };

@@ -39,7 +39,10 @@ export function* applyRange(
     : rangeResponse(result, headerRevision(context, nesting));
 }
 
-/** For a range before a transaction's first change or after its last: both see a whole revision. */
+/**
+ * Puts off reading a range until the entry is applied. That is possible for a range before a
+ * transaction's first change or after its last, because both see a complete revision.
+ */
 export function deferRange({ write }: ApplyContext, request: RangeRequest): ResponseBody {
   const { revision } = write;
   write.asked.ranges += 1;

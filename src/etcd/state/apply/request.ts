@@ -30,7 +30,9 @@ export type RequestEffect = {
   readonly clusterVersionChanged?: boolean;
 };
 
-/** The work of a request whose cost depends on the data; undefined for any other. */
+/**
+ * Returns the steps of a request whose cost depends on the data, or undefined for other requests.
+ */
 export function stepsOf(
   context: ApplyContext,
   { txn, deleteRange, range, leaseRevoke, replay }: InternalRaftRequest,

@@ -21,9 +21,11 @@ type Lease = {
   readonly ttlSeconds: number;
   /** The checkpointed remaining TTL. If it is 0, a new primary grants the full TTL. */
   checkpointSeconds: number;
-  /** When its TTL last started: at the grant, a renewal or the promotion. */
+  /**
+   * When the lease's TTL last started to run: at the grant, a renewal or the lessor's promotion.
+   */
   renewedMs: number;
-  /** Without the extension for a pause; Infinity while demoted. */
+  /** When the lease expires, not counting the extension for a pause. Infinity while demoted. */
   expiryMs: number;
   /** When `expired` next reports the lease: at its expiry, or later for a retry. */
   noticeMs: number;
@@ -31,7 +33,11 @@ type Lease = {
   heapMs: number;
   /** When the next checkpoint is due; Infinity if not scheduled. */
   checkpointMs: number;
-  /** On a replica, the revisions at which its TTL was asked for, and it last got a first key. */
+  /**
+   * Used only on a replica. `askedRevision` is the revision at which the source was asked for this
+   * lease's TTL. `firstKeyRevision` is the revision at which the lease last went from no key to
+   * one.
+   */
   askedRevision: number;
   firstKeyRevision: number;
 };
@@ -81,7 +87,8 @@ const expiriesPerSecond = 750;
  *   demoted ──promote──▶ primary      every expiry starts anew: at least its TTL from now
  *   primary ──demote───▶ demoted      nothing expires; the new leader counts
  *
- * On a replica it is held: the source counts, so even a leader's stays demoted until `release`.
+ * On a replica the source decides when leases expire. So the lessor is held there: even on the
+ * leader, it stays demoted until `release`.
  *
  * The set of leases is replicated and changes only through the applier. Expiry times exist only
  * while this member leads. No clock is read in here: monotonic milliseconds come as arguments.
@@ -97,7 +104,10 @@ export class Lessor {
   readonly #checkpointHeap = new ExpiryHeap();
   readonly #pauses = new Pauses();
   #isPrimary = false;
-  /** Set while held. `extendMs` is that of a `promote` which waits for the release. */
+  /**
+   * Set while a replica holds the lessor. If `promote` is called meanwhile, its `extendMs` is kept
+   * here until `release`.
+   */
   #held: { extendMs?: number } | undefined;
 
   private constructor(
@@ -153,7 +163,10 @@ export class Lessor {
     }));
   }
 
-  /** On a replica, the leases whose TTL may not be the source's. After a start, that is all. */
+  /**
+   * On a replica, returns the leases whose TTL may differ from the source's. After a start, that is
+   * every lease.
+   */
   unsure(): bigint[] {
     const ids: bigint[] = [];
     for (const { id, askedRevision, firstKeyRevision } of this.#leases.values())
@@ -182,7 +195,10 @@ export class Lessor {
     for (const lease of leases) this.#schedule(lease, lease.expiryMs);
   }
 
-  /** Any lease may have got its first key at the store's `revision`. */
+  /**
+   * Keeps leases from expiring, because this member is a replica. Which leases have the source's
+   * TTL is not stored, so each one is treated as if it got its first key at the store's `revision`.
+   */
   hold(revision: number): void {
     this.#held = {};
     for (const lease of this.#leases.values()) lease.firstKeyRevision = revision;
@@ -202,9 +218,9 @@ export class Lessor {
   }
 
   /**
-   * A lease is extended by the longest pause since its last renewal, so it outlasts a hang of any
-   * length. The sum of the pauses would keep a dead client's lease for as long as a disk is slow.
-   * While paused, no lease is reported as expired.
+   * While the lessor is paused, no lease is reported as expired. A lease is extended by the longest
+   * pause since its last renewal, so it survives a hang of any length. Extending it by the sum of
+   * the pauses would keep a dead client's lease alive for as long as a disk is slow.
    */
   setPaused(isPaused: boolean, nowMs: number): void {
     this.#pauses.set(isPaused, nowMs);
@@ -298,7 +314,10 @@ export class Lessor {
     return lease.ttlSeconds;
   }
 
-  /** For a held lessor, whose leases have no expiry that a new TTL would move. */
+  /**
+   * Grants the lease, or changes its TTL. Use it only while the lessor is held, because it does not
+   * move the lease's expiry.
+   */
   grantOrChange(txn: WriteTxn, { ID, TTL }: GrantedLease, askedRevision: number): void {
     const before = this.#leases.get(ID);
     if (before === undefined) this.grant(txn, ID, TTL, 0);
@@ -307,7 +326,10 @@ export class Lessor {
     Object.assign(this.#leases.get(ID) as Lease, { askedRevision, firstKeyRevision });
   }
 
-  /** An empty lease that gets a key may have been granted again at the source, with another TTL. */
+  /**
+   * Notes that a lease without keys has got one. The source may have revoked the lease and granted
+   * the same ID again, with another TTL.
+   */
   noteFirstKey(id: bigint, revision: number): void {
     (this.#leases.get(id) as Lease).firstKeyRevision = revision;
   }

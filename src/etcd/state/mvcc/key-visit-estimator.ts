@@ -16,12 +16,12 @@ export type Write = Partial<
   Pick<InternalRaftRequest, 'txn' | 'deleteRange' | 'range' | 'leaseRevoke'>
 >;
 
-/** A key whose value is read counts as this many, because the value may be large. */
+/** Reading a key's value counts as visiting this many keys, because the value may be large. */
 const keysPerValue = 16;
 
 /**
  * Counts the keys that a request may visit, in both branches of a transaction, and stops just past
- * `keysMax`. It decides how a request is run, never what it does.
+ * `keysMax`. The count decides only whether a request is applied in slices, never its result.
  */
 export class KeyVisitEstimator {
   readonly #txn: ReadTxn;
@@ -30,7 +30,7 @@ export class KeyVisitEstimator {
   readonly #isAnswered: boolean;
   #keys = 0;
 
-  /** `isAnswered` includes what is read only for the response. */
+  /** With `isAnswered`, the count includes the keys that are read only for the response. */
   constructor(txn: ReadTxn, index: KeyIndex, keysMax: number, isAnswered: boolean) {
     this.#txn = txn;
     this.#index = index;

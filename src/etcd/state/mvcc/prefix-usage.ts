@@ -19,17 +19,25 @@ const scratchPlace = new ValueRef({ isOfScan: true, isRequired: true });
 /** What one prefix holds. Until its scan is complete, the counts are lower bounds. */
 export class PrefixCount implements VersionVisitor {
   readonly key: Uint8Array;
-  /** Copied from the quota: with many prefixes, each object that a change visits is a cache miss. */
+  /**
+   * These two fields are copied from the quota for speed. With many prefixes, every further object
+   * that a change touches is a CPU cache miss.
+   */
   sizeBytes = 0;
   isEnforced = false;
   #quota: PrefixQuota;
   liveKeys = 0;
-  /** What the quota's size limits. */
+  /** The bytes that count against the quota's size. */
   usedBytes = 0;
-  /** What small writes have added since the prefix became full, less what was freed since. */
+  /**
+   * The bytes that small writes have added since the prefix became full, minus those freed since.
+   */
   smallWriteBytes = 0;
   history = new HistoryMarks();
-  /** What the store's pages hold beyond the bytes of its old versions, and of its live ones. */
+  /**
+   * The space that is wasted in the store's pages around the prefix's old versions, and around its
+   * live versions. See `paddingOf`.
+   */
   historyPadding = new HistoryMarks();
   livePaddingBytes = 0;
   scan: VersionScan;
@@ -57,7 +65,7 @@ export class PrefixCount implements VersionVisitor {
     return this.usedBytes >= this.sizeBytes;
   }
 
-  /** What the prefix takes of the store without using its quota. */
+  /** The bytes that the prefix takes in the store, but that do not count against its quota. */
   get unchargedBytes(): number {
     return this.history.bytes + this.historyPadding.bytes + this.livePaddingBytes;
   }
@@ -94,7 +102,8 @@ export class PrefixCount implements VersionVisitor {
     else this.old(bytes, main);
     // A damaged index can name a version that was replaced before, which is then subtracted twice.
     if (this.usedBytes < 0) return this.restartScan();
-    // Larger writes that were in flight, or came through Go members, must not use up the allowance.
+    // Only small writes are charged to the allowance. A larger write can still arrive if it was in
+    // flight when the prefix became full, or came through a Go etcd member.
     const { growthBytesMax, leasedKeyBytesMax } = limits.fullPrefix;
     const growth = this.usedBytes - usedBytes;
     const isSmall =
@@ -107,16 +116,16 @@ export class PrefixCount implements VersionVisitor {
 }
 
 /**
- * Counts what the prefixes with a quota hold. A scan counts each key once, and changes are counted
- * only for the keys that it has passed. The counts are this member's own: applying never reads
- * them, and a start or a snapshot loses them.
+ * Counts what the prefixes with a quota hold. A scan counts each key once, and later changes are
+ * counted only for the keys that the scan has passed. The counts are local to this member. Applying
+ * an entry never depends on them, and they are lost at a restart or with a snapshot.
  */
 export class PrefixUsage {
   /** In the order of the keys. */
   readonly counts: readonly PrefixCount[];
-  /** By these two, most writes skip the search for their prefix. */
+  /** `mayHaveFull` and `unchargedBytes` let most writes skip the search for their prefix. */
   mayHaveFull = false;
-  /** Of the enforced prefixes. */
+  /** The sum of `unchargedBytes` over the prefixes whose quota is enforced. */
   unchargedBytes = 0;
   readonly #prefixes: PrefixTable;
   readonly #isDiskBound: () => boolean;
@@ -133,14 +142,17 @@ export class PrefixUsage {
     this.renewBounds();
   }
 
-  /** Call it after a step of a scan, and now and then: changes never reset `mayHaveFull`. */
+  /**
+   * Recomputes `mayHaveFull` and `unchargedBytes`. Call it after each step of a scan, and also from
+   * time to time, because a change never resets `mayHaveFull`.
+   */
   renewBounds(): void {
     this.mayHaveFull = false;
     this.unchargedBytes = 0;
     for (const count of this.counts) this.#sumUp(count, 0);
   }
 
-  /** `summedBytes` of its uncharged bytes are in the sum already. */
+  /** Adds a prefix to the totals. `summedBytes` of its uncharged bytes are in them already. */
   #sumUp({ isFull, unchargedBytes, isEnforced }: PrefixCount, summedBytes: number): void {
     if (isFull) this.mayHaveFull = true;
     if (isEnforced) this.unchargedBytes += unchargedBytes - summedBytes;
@@ -159,7 +171,8 @@ export class PrefixUsage {
     if (count === undefined) return;
     const known = this.#sizes.replace(key, previous, main, sub, change.type === 0 ? bytes : 0);
     if (!count.scan.isComplete && !isBefore(key, count.scan.key)) return;
-    // A large deletion would hold up the log while it reads each of its values from the disk.
+    // To count a large deletion, each deleted value must be read. From the disk, that would hold up
+    // applying, so the prefix is scanned again instead.
     const isSlow = change.type === 1 && sub >= limits.slowGetKeysMax && this.#isDiskBound();
     const summedBytes = count.unchargedBytes;
     if (isSlow) count.restartScan();
@@ -167,7 +180,9 @@ export class PrefixUsage {
     this.#sumUp(count, summedBytes);
   }
 
-  /** Call it when the versions are gone: their space is not free before that. */
+  /**
+   * Call it when the compaction has deleted the versions, because their space is not free earlier.
+   */
   compacted(revision: number): void {
     for (const { history, historyPadding } of this.counts) {
       history.compacted(revision);
@@ -181,8 +196,9 @@ export class PrefixUsage {
 const recordOverheadBytes = 64;
 
 /**
- * The room that a version wastes. A record of more than half a page gets whole pages, so a value of
- * 2 kB takes 4 KiB. Smaller ones share a page, and waste little if more than four fit.
+ * Estimates the space that is wasted around a version. A record of more than half a page gets whole
+ * pages, so a value of 2 kB takes 4 KiB. Smaller records share a page, and waste little if more
+ * than four fit.
  */
 function paddingOf(bytes: number): number {
   const size = bytes + recordOverheadBytes;
@@ -192,7 +208,7 @@ function paddingOf(bytes: number): number {
 }
 
 function storedBytes(txn: ReadTxn, { main, sub }: Revision): number {
-  // The counts are this member's own, so a damaged version need not stop the entry.
+  // The counts are local to this member, so a damaged version need not stop the entry.
   const bytes = unlessDamaged(() => {
     findKeyValue(txn, main, sub, scratchPlace);
     return scratchPlace.end - scratchPlace.start;

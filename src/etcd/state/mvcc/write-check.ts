@@ -24,22 +24,33 @@ import type { ReadBounds } from './sliced-read.ts';
 type Keys = { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array };
 
 export type CheckDepth = {
-  /** With known damage, it also reads the ranges of the response, and the tables that it writes. */
+  /**
+   * Set while the store has known damage. The check then also reads the ranges that the response
+   * needs, and the tables that the request writes to.
+   */
   readonly isThorough: boolean;
-  /** Then the deletion of a live key can fail there too. */
+  /**
+   * Whether the table of tombstones (`graves`) has a damaged part. The deletion of a live key can
+   * then fail when it writes its tombstone.
+   */
   readonly hasHoleInGraves: boolean;
-  /** The check of a user's rights reads the keys of a put's lease. */
+  /**
+   * With authentication, the permission check of a put reads the keys that its lease already has.
+   */
   readonly hasAuth: boolean;
 };
 
-/** Keys that a request does not name one by one. `from` moves on as they are checked. */
+/** A set of keys that a request does not name one by one. `from` advances as they are checked. */
 type Span = {
   from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /** With a lease, the span is that of its keys. */
+  /** If set, the span consists of the keys that are attached to this lease. */
   readonly lease: bigint | undefined;
   readonly hasValues: boolean;
-  /** For the error. The caller's rights are not checked yet, so it names only what was sent. */
+  /**
+   * Names the span in an error. The caller's permissions have not been checked yet, so it mentions
+   * only what the caller has sent.
+   */
   readonly subject: string;
 };
 
@@ -48,9 +59,9 @@ const scratchPlace = new ValueRef();
 const scratchValue = new ValueRef({ isRequired: true });
 
 /**
- * Reads the records that a write will need, before it is proposed. A committed entry that needs a
- * damaged record would stop the member at every start. Both branches of a transaction count,
- * because entries that are applied before it may change which one it takes.
+ * Reads the records that a write will need, before the write is proposed. A committed entry that
+ * needs a damaged record would stop the member at every start. Both branches of a transaction are
+ * checked, because the entries that are applied before it may change which branch it takes.
  */
 export function checkWrite(
   { backend, index, bounds }: { backend: Backend; index: KeyIndex; bounds: ReadBounds },
@@ -86,7 +97,8 @@ export function checkWrite(
 
 /** Every write appends to the history. Throws DamageError if its last page or key is damaged. */
 export function checkEndOfHistory(backend: Backend, currentRevision: number): void {
-  // Such a history has sound pages, but every miss in it fails.
+  // A history that only lacks records has sound pages, so appending works. The lookup below would
+  // fail anyway, because every lookup of an absent key in such a history fails.
   if (backend.holesOf?.('history').some((hole) => hole.isOnlyIncomplete)) return;
   try {
     backend.read((txn) => txn.get('history', historyKey(currentRevision + 1, 0)));
@@ -109,7 +121,7 @@ class WriteCheck {
     this.#isThorough = isThorough;
   }
 
-  /** Where the next `step` goes on; undefined when all is checked. */
+  /** Where the next `step` continues, or undefined when everything is checked. */
   get next(): Pick<Span, 'from' | 'to' | 'lease'> | undefined {
     return this.#spans?.at(-1);
   }
@@ -132,7 +144,7 @@ class WriteCheck {
     });
   }
 
-  /** Goes on until the budget is spent. Throws DamageError. */
+  /** Checks the request's ranges until the budget is spent. Throws DamageError. */
   step(txn: ReadTxn, budget: Budget): void {
     for (let span = this.#spans?.at(-1); span && !budget.isSpent; span = this.#spans?.at(-1)) {
       try {
@@ -196,7 +208,8 @@ class WriteCheck {
     if (this.#isThorough) {
       const lease = scratchHead.leaseIn(record);
       if (lease !== 0n) isAttached(txn, lease, key);
-      // A live key has no record there, so only a hole can stop its deletion.
+      // A live key has no record in `graves`, so only a damaged part of that table can make its
+      // deletion fail.
       const needsGrave = tombstone || this.#hasHoleInGraves;
       if (needsGrave && key.length <= shortKeyBytesMax) txn.get('graves', key);
     }

@@ -26,7 +26,7 @@ import { historyKeyBytes, type Revision, writeHistoryKey } from './revision.ts';
 import { walk } from './walk.ts';
 
 type Store = {
-  /** These two are read at the start of each request. */
+  /** `currentRevision` and `compactRevision` are read at the start of each request. */
   readonly currentRevision: number;
   readonly compactRevision: number;
   readonly usage?: PrefixUsage | undefined;
@@ -53,7 +53,7 @@ export class MvccWriteTxn {
   readonly #index: KeyIndex;
   readonly #store: Store;
   #changes: Change[] | undefined;
-  /** The changes that `spill` has taken, and their effect on the number of keys. */
+  /** The number of changes that `spill` has removed, and their effect on the number of keys. */
   #spilled = 0;
   #spilledGrowth = 0;
   #before = 0;
@@ -85,7 +85,10 @@ export class MvccWriteTxn {
     return this.#changes ?? noChanges;
   }
 
-  /** Takes the changes so far out of `changes`, so that a long request need not hold them all. */
+  /**
+   * Removes and returns the changes so far, so that a long request need not keep them all in
+   * memory.
+   */
   spill(): readonly Change[] {
     const { changes } = this;
     this.#spilled += changes.length;
@@ -218,7 +221,9 @@ export class MvccWriteTxn {
     return { deleted, rest };
   }
 
-  /** `ahead` deletions come between the last change and this one. */
+  /**
+   * `ahead` is the number of deletions that are collected, but not yet applied, before this one.
+   */
   #deletionOf(key: Uint8Array, record: Uint8Array, ahead: number): Deletion {
     scratchHead.read(record);
     const sub = this.#spilled + this.changes.length + ahead;

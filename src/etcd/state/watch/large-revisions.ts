@@ -27,7 +27,7 @@ type LargeHost = {
   readonly clock: Clock;
   readonly fragmentBytesMax: number;
   readonly store: () => WatchStore;
-  /** Takes a watcher back, which goes on from its `nextRevision`. */
+  /** Returns a watcher to the hub, where it continues from its `nextRevision`. */
   readonly admit: (watcher: Watcher) => void;
 };
 
@@ -36,7 +36,7 @@ type Round = {
   readonly main: number;
   readonly watchers: Set<Watcher>;
   readonly job: Job;
-  /** The further offers to streams that were full, which need no pin. */
+  /** The retries for streams that were full. They need no pinned view of the store. */
   readonly offers: Promise<void>[];
 };
 
@@ -47,7 +47,9 @@ class Audience implements Events {
   count = 0;
   joined: Uint8Array = emptyBytes;
   filled = 0;
-  /** The memory of `joined` until it is first offered. */
+  /**
+   * The memory reservation for `joined`, which lasts until `joined` is first offered to a stream.
+   */
   build: ResponseReservation | undefined;
 
   constructor(fragmentBytesMax: number) {
@@ -59,18 +61,24 @@ class Audience implements Events {
   }
 }
 
-/** Each running round holds a pin. It waits for nothing but its slices. */
+/**
+ * The number of rounds that run at once. Each holds a pinned view of the store, and waits only for
+ * the scheduler to run its slices.
+ */
 const runningMax = 16;
 /** The events of several audiences are encoded together up to this size. */
 const batchBytesMax = 16 * 1024 * 1024;
-/** Events are kept for full streams while any of them takes its share within this many tries. */
+/**
+ * Encoded events are kept for full streams as long as at least one of those streams accepts its
+ * events within this many tries.
+ */
 const offers = { triesMax: 100, apartMs: 10 };
 
 /**
  * Sends revisions that are too large for one slice. A first pass over the history measures the
- * events for each group of watchers. When the memory account has room for them, a second pass
+ * events for each group of watchers. When the memory account has room for the events, a second pass
  * encodes them. A watcher that has to wait, for memory or for its client, leaves the round and
- * joins a later one.
+ * joins a later round.
  */
 export class LargeRevisions {
   readonly #host: LargeHost;
@@ -80,7 +88,7 @@ export class LargeRevisions {
   readonly #waiting: Round[] = [];
   #running = 0;
   readonly #batchBytesMax: number;
-  /** The events that are kept for full streams: about a batch. */
+  /** The memory of the events that are kept for full streams, which is at most about one batch. */
   readonly #kept: MemoryHold;
 
   constructor(host: LargeHost) {
@@ -147,7 +155,7 @@ export class LargeRevisions {
     this.#running -= 1;
     this.#startNext();
     await Promise.all(round.offers);
-    // Catch-up deals with the rest: a compaction, a store that was replaced.
+    // The remaining watchers return to catch-up, which handles a compaction or a replaced store.
     for (const watcher of watchers) this.#handBack(watcher, main);
   }
 
@@ -177,7 +185,7 @@ export class LargeRevisions {
     }
   }
 
-  /** Moves the smallest audiences to `batch`, each with its memory. */
+  /** Moves the smallest audiences to `batch`, and reserves the memory for each of them. */
   *#takeBatch(round: Round, all: Audience[], batch: Audience[], budget: Budget): Steps<void> {
     const { memory } = this.#host.sharing;
     let batchBytes = 0;
@@ -191,7 +199,7 @@ export class LargeRevisions {
         if (next.count > 0 && !stream.isFull) {
           next.build = memory.reserve(stream.client, bytes);
           if (next.build !== undefined) break;
-          // The batch itself may have taken the room.
+          // The memory may be short only because of this batch, so send the batch first.
           if (batch.length > 0) return;
           stream.awaitMemory(bytes);
         }
@@ -241,7 +249,10 @@ export class LargeRevisions {
     }
   }
 
-  /** Spares streams with many watchers a round for each of them. */
+  /**
+   * Offers the encoded events again to the streams that were full. Otherwise a stream with many
+   * watchers would need a new round for each watcher.
+   */
   async #offerAgain(round: Round, batch: readonly Audience[], bytes: number): Promise<void> {
     const { clock, sharing } = this.#host;
     const kept = this.#kept;

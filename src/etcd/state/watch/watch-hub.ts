@@ -25,7 +25,7 @@ export type WatchHubOptions = {
   readonly clock: Clock;
   readonly random: Random;
   readonly sharing: Sharing;
-  /** The watchers that get a batch directly. */
+  /** The number of watchers that get a batch of changes as it is applied. Others must catch up. */
   readonly fanOutMax: number;
   readonly progressIntervalMs: number;
   readonly streamLimits: WatchStreamLimits;
@@ -106,7 +106,10 @@ export class WatchHub {
     return stream;
   }
 
-  /** Call it before the changes that were applied with these rights are published. */
+  /**
+   * Checks the watchers against the current users and roles. Call it before publishing the changes
+   * that were applied under those users and roles.
+   */
   followRights(auth: { readonly isEnabled: boolean; readonly revision: number }): void {
     const before = this.#rights;
     this.#rights = auth.isEnabled ? auth.revision : 0;
@@ -146,7 +149,9 @@ export class WatchHub {
     for (const watcher of touched) this.#deliver(watcher);
   }
 
-  /** Notes which watchers some changes of a long entry concern. Nothing is sent yet. */
+  /**
+   * Notes which watchers are affected by this part of a long entry's changes. Nothing is sent yet.
+   */
   prepare(changes: readonly WatchedChange[]): void {
     this.#prepared ??= new Set();
     const found: Watcher[] = [];
@@ -225,7 +230,7 @@ export class WatchHub {
     this.#catchUp.add(watcher);
   }
 
-  /** Synced, and not waiting for a revision that has yet to come (etcd issue 20221). */
+  /** True if the watcher is synced, and does not start at a future revision (etcd issue 20221). */
   isUpToDate(watcher: Watcher): boolean {
     const isSynced = watcher.state === 'synced' || watcher.state === 'prepared';
     return isSynced && watcher.startRevision <= this.#revision && !this.#fanOuts.has(watcher);
@@ -241,7 +246,8 @@ export class WatchHub {
   }
 
   withhold(watcher: Watcher): void {
-    // A large fan-out knows its watchers' place, and tells them only when it passes them on.
+    // A large fan-out tracks the position of its watchers, and updates their `nextRevision` only
+    // when it passes them on.
     if (this.#fanOuts.has(watcher)) this.#fanOuts.passOn(Number.POSITIVE_INFINITY);
     if (!watcher.isBehind)
       watcher.nextRevision = Math.max(watcher.nextRevision, this.#revision + 1);
@@ -284,7 +290,9 @@ export class WatchHub {
     this.#stopped(watcher);
   }
 
-  /** Leaves the batch that begins with `revision` to catch-up, which runs in slices. */
+  /**
+   * Hands the watcher to catch-up, which runs in slices, for the batch that begins at `revision`.
+   */
   #postpone(watcher: Watcher, revision: number): void {
     watcher.gathered = undefined;
     this.#synced.remove(watcher);
@@ -302,7 +310,10 @@ export class WatchHub {
     else this.#large.add(watcher);
   }
 
-  /** A watcher that comes during a long entry may have missed the changes that concern it. */
+  /**
+   * A watcher that is added during a long entry may have missed changes of that entry. So it counts
+   * as affected, and reads the revision from the history.
+   */
   #sync(watcher: Watcher): void {
     watcher.wasSynced = true;
     watcher.state = this.#prepared === undefined ? 'synced' : 'prepared';

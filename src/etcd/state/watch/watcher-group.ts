@@ -34,8 +34,9 @@ export class WatcherGroup {
   }
 
   /**
-   * Visits every watcher that covers the key. The group must not change meanwhile. `claim` is first
-   * offered each set of watchers with the same target; one that it takes leaves the group instead.
+   * Visits every watcher that covers the key. The group must not change meanwhile. Each set of
+   * watchers with the same target is first offered to `claim`. If `claim` returns true, those
+   * watchers are removed from the group and not visited.
    */
   visitCovering(key: Uint8Array, visit: (watcher: Watcher) => void, claim?: Claim): void {
     if (this.#byKey.size > 0) {

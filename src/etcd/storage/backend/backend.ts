@@ -53,11 +53,11 @@ export type RangeOptions = {
   readonly limit?: number;
   /** Skips this many entries. Only the stores below the pending writes support it. */
   readonly offset?: number;
-  /** Values may then be empty, which saves reading the pages of large ones. */
+  /** If set, the values may be empty, which saves reading the pages of large values. */
   readonly keysOnly?: boolean;
   /**
-   * An entry may then lie in scratch buffers, valid until the next step of any borrowed range.
-   * Allocating a short key and value costs several times as much as finding them.
+   * If set, an entry may lie in scratch buffers, which are valid until the next step of any
+   * borrowed range. Allocating a short key and value costs several times as much as finding them.
    */
   readonly isBorrowed?: boolean;
 };
@@ -110,7 +110,7 @@ export function countPartially(
   return some ?? { count: txn.count(bucket, from, to), next: undefined };
 }
 
-/** Either side may give the entry of the key itself. */
+/** On either side, the neighbour may be the entry of the key itself. */
 export type Side = 'before' | 'after';
 
 /** The entry at which a search for `key` ends. It is valid until the next call. */
@@ -131,13 +131,16 @@ export type OpenCursor = (bucket: Bucket, options?: CursorOptions) => Cursor;
 export type CursorOptions = {
   /** The first key. Only the stores below the checksums support it. */
   readonly from?: Uint8Array;
-  /** For a pass that only measures, and whose result a verified pass must then match. */
+  /**
+   * Skips the checksums. It is for a pass that only measures, and whose result a later, verified
+   * pass must match.
+   */
   readonly isUnverified?: boolean;
 };
 
 /**
- * `read` keeps the file out of the process's resident memory, and prefetches. `mapped` costs a
- * third as much, and leaves the prefetching to the caller.
+ * How cursors read the file. `read` keeps the file out of the process's resident memory, and
+ * prefetches. `mapped` costs a third as much, and leaves the prefetching to the caller.
  */
 export type FileAccess = 'read' | 'mapped';
 
@@ -177,20 +180,25 @@ export interface PinnedRead extends ReadTxn {
 export type FileCommit = {
   readonly fd: number;
   readonly meta: Meta;
-  /** Cut to the file's size. */
+  /** The file's memory mapping, limited to the file's size. */
   readonly mapping: Mapping | undefined;
   readonly hasChecksums: boolean;
 };
 
 /**
- * Makes one transaction of many calls of `write`, which may be larger than memory. Until it ends,
- * `read` and `pin` show the state before it, and checkpoints, `drain` and `close` wait. Await
- * `room` between the writes. Only the last may change other buckets than the history and the
- * derived ones; it must change one, and `end` must follow it at once.
+ * Joins many calls of `write` into one transaction, which may be larger than memory. Until the long
+ * write ends, `read` and `pin` show the state before it, and checkpoints, `drain` and `close` wait.
+ * Await `room` between the writes.
+ *
+ * All writes but the last may change only the history and the derived buckets. The last write must
+ * change another bucket, and `end` must follow it at once.
  */
 export interface LongWrite {
   end(): void;
-  /** The backend then takes no more writes and no checkpoint, so the next start rolls back. */
+  /**
+   * Abandons the long write. The backend then accepts no more writes or checkpoints, so the next
+   * start rolls back to the last checkpoint.
+   */
   fail(error: Error): void;
 }
 
@@ -266,8 +274,9 @@ export interface Backend {
 }
 
 /**
- * On a slow disk, a `routine` checkpoint spreads its writes over several seconds. One that is
- * `awaited`, which is the default, goes as fast as the log allows, and hurries any earlier one.
+ * On a slow disk, a `routine` checkpoint spreads its writes over several seconds. An `awaited`
+ * checkpoint, which is the default, writes as fast as it can without delaying the WAL, and also
+ * speeds up an earlier checkpoint that is still running.
  */
 export type Urgency = 'routine' | 'awaited';
 
@@ -299,17 +308,23 @@ export interface Changes {
 export interface CommittingBackend extends Backend {
   /** The latest committed state, for single calls at any time. */
   readonly latest: ReadTxn;
-  /** True from a call of `checkpoint` until it has chosen its state. */
+  /**
+   * True from a call of `checkpoint` until the checkpoint has chosen the commit that it will keep.
+   */
   readonly awaitsCheckpoint: boolean;
-  /** True while a checkpoint writes to a slow disk. Each commit meanwhile gives it more to write. */
+  /**
+   * True while a checkpoint writes to a slow disk. Each commit during that time adds to what the
+   * checkpoint must write.
+   */
   readonly isPacing?: boolean | undefined;
   /**
-   * Commits the parts in order, each as one atomic transaction; no checkpoint falls between them.
-   * Until it settles, their bytes must not change and neither `commit` nor `write` may be called.
-   * If it rejects, the member must stop.
+   * Commits the parts in order, each as one atomic transaction. No checkpoint falls between them.
+   * Until the promise settles, the parts' bytes must not change, and neither `commit` nor `write`
+   * may be called. If it rejects, the member must stop.
    *
-   * Without `isWhole` the result is no state that a checkpoint may keep. Such a commit must not
-   * start while `awaitsCheckpoint`, and a whole one must start before the next `checkpoint`.
+   * A commit without `isWhole` is partial. It leaves an inconsistent state, which must not be
+   * checkpointed. So a partial commit must not start while `awaitsCheckpoint` is true, and a whole
+   * commit must start before the next call of `checkpoint`.
    */
   commit(parts: Iterable<Changes>, isWhole?: boolean): Promise<void>;
 }

@@ -163,7 +163,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     };
   }
 
-  // ---- the owner of the calls
+  // The calls use the members below, which implement `CallOwner`.
 
   get isStopping(): boolean {
     return this.#isStopping;

@@ -42,14 +42,23 @@ export type ConnectionOptions<Head> = {
 
 const drainPing = Buffer.from('draining', 'latin1');
 const keepalivePing = Buffer.from('anybody?', 'latin1');
-/** Go's gRPC client sends this ping after data, to measure the link. It sets it no deadline. */
+/**
+ * Go's gRPC client sends this ping after it receives data, to estimate the bandwidth. It has no
+ * deadline for the answer.
+ */
 const bandwidthPing = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
-/** That client widens its windows only if two thirds of 64 KiB arrive before the ping's answer. */
+/**
+ * Go's client widens its windows only if two thirds of 64 KiB arrive before the ping's answer. The
+ * answer is therefore sent once this much has been written since the previous answer.
+ */
 const UNMEASURED_BYTES_MAX = 32 * 1024;
 const STREAM_ID_MAX = 0x7fffffff;
 /** Data frames stop at half this size, so only headers and acknowledgements can reach it. */
 const PAUSE_BYTES = 2 * limits.http2SocketUnsentBytesMax;
-/** A longer chunk of input is read as a slice: Node delivers megabytes of a socket in one turn. */
+/**
+ * A longer chunk of input goes through the scheduler, because Node can deliver megabytes from one
+ * socket in a single turn of the event loop.
+ */
 const UNQUEUED_BYTES_MAX = 8 * 1024;
 
 /** One client connection on an accepted socket: its reads and writes, states and timeouts. */
@@ -258,8 +267,8 @@ export class Http2Connection<Head> {
   }
 
   /**
-   * The client sends no second ping before this answer. An immediate answer would therefore cost
-   * every small response a ping, and both sides a wake-up.
+   * The client sends no further bandwidth ping until this one is answered. An immediate answer
+   * would therefore add a ping to every small response, and wake up both sides for it.
    */
   #maybeAckBandwidthPing(): void {
     const { totalBytes } = this.#output;

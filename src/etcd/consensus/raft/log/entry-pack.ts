@@ -47,9 +47,9 @@ export class EntryPack {
 }
 
 /**
- * Keeps applied entries in reused buffers. A follower holds thousands in case it is elected. As
- * objects they would reach the old generation, with the socket buffers that their data points into,
- * and collecting them would take a fifth of a busy follower's time.
+ * Keeps applied entries in reused buffers. A follower holds thousands of entries in case it is
+ * elected. As objects, they would reach V8's old generation, along with the socket buffers that
+ * their data points into. Collecting them there would take a fifth of a busy follower's time.
  */
 export class EntryPacks {
   /** Oldest first. */

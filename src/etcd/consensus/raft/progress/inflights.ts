@@ -3,7 +3,7 @@ import { assert } from '../../../../base/assert.ts';
 export type InflightLimits = {
   /** The maximum number of non-empty MsgApp in flight to one follower. */
   readonly maxInflightMessages: number;
-  /** The bytes of entries from which no further MsgApp is sent before an answer. */
+  /** Once this many bytes of entries are in flight, no further MsgApp is sent before an answer. */
   readonly maxInflightBytes: number;
 };
 

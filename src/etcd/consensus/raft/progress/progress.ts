@@ -42,7 +42,7 @@ export class Progress {
    * slow link the first is still on its way, and each heartbeat would queue another copy.
    */
   hasProbed = false;
-  /** Highest commit index sent, as far as it can have had an effect. */
+  /** The highest commit index that was sent, limited to what the follower could commit by then. */
   sentCommit = 0;
   /** The highest index whose commit a client of this member is waiting for. */
   awaitedCommit = 0;
@@ -146,7 +146,9 @@ export class Progress {
     return true;
   }
 
-  /** True when sending `commit` now could let the follower commit more than it was told already. */
+  /**
+   * True if sending `commit` now could let the follower commit more than it has been told so far.
+   */
   canBumpCommit(commit: number): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }

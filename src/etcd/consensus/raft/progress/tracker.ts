@@ -13,7 +13,7 @@ export class Tracker {
   readonly #votes = new Map<bigint, boolean>();
   #scratch: number[] = [];
 
-  /** True if these members, which may be the same, are a quorum without any other. */
+  /** True if these two members, which may be the same member, form a quorum by themselves. */
   isQuorum(one: bigint, other = one): boolean {
     const count = Number(this.isVoter(one)) + Number(other !== one && this.isVoter(other));
     return count >= majoritySize(this.voters.length);
@@ -45,7 +45,7 @@ export class Tracker {
     return voteResult(this.voters.length, active, this.voters.length - active) === 'won';
   }
 
-  /** True when `self` and the voters heard since the last true answer are a quorum. */
+  /** True if `self` and the voters that were heard since this last returned true form a quorum. */
   takeQuorumHeard(self: bigint): boolean {
     let heard = 0;
     for (const id of this.voters) if (id === self || this.progress.get(id)?.isHeard) heard += 1;

@@ -79,7 +79,7 @@ export class CheckedTxn implements ReadTxn {
     return this.countSome(bucket, from, to, Number.POSITIVE_INFINITY).count;
   }
 
-  /** A count reads no record, so it is right if it has begun and ended in the right places. */
+  /** A count reads no records, so only the places where it begins and ends need to be verified. */
   countSome(
     bucket: Bucket,
     from: Uint8Array,
@@ -117,7 +117,10 @@ export class CheckedTxn implements ReadTxn {
     throw new FailedCheck(mismatchText(bucket, key));
   }
 
-  /** The range below has no end, because the record that ends it must be verified too. */
+  /**
+   * The underlying range is opened without an end, because the first record after the range must be
+   * verified too.
+   */
   *#rangeInline(
     bucket: InlineBucket,
     from: Uint8Array,
@@ -200,8 +203,8 @@ export class CheckedTxn implements ReadTxn {
     const entry = key.length === 0 ? undefined : neighbourOf(this.#below, bucket, key, side);
     if (entry === undefined) return;
     checkKey(bucket, entry);
-    // A damaged inner page sends the search to another leaf, whose records are intact. A step back
-    // from there can even reach the key itself, which the search has missed.
+    // A damaged inner page sends the search to the wrong leaf, whose records are intact. Stepping
+    // back from that leaf can even reach the very key that the search has missed.
     const order = compareBytes(entry[0], key);
     if (side === 'after' ? order < 0 : order > 0) throw misplaced(bucket, entry[0]);
     if (side === 'before' && order === 0 && !this.#below.find(bucket, key, scratchFound)) {
@@ -242,7 +245,10 @@ export class CheckedTxn implements ReadTxn {
     throw new FailedCheck(`the table ${bucket} has other keys than its checksums`);
   }
 
-  /** Returns a failed check that is worth a second read. Otherwise it throws the caller's error. */
+  /**
+   * Returns a failed check if it is the first one, so that the caller reads again. Otherwise it
+   * reports the damage and throws DamageError.
+   */
   #failed(
     error: unknown,
     first: FailedCheck | undefined,

@@ -39,7 +39,7 @@ class Sealer {
     this.#setSide = setSide;
   }
 
-  /** Writes into the room of the change's value. */
+  /** Writes the checksum into the space that the change's value has reserved for it. */
   add(change: ChangeRef): void {
     const { bucket, isAppend, key, keyStart, keyLength, value, valueStart, valueLength } = change;
     const keyEnd = keyStart + keyLength;
@@ -63,7 +63,9 @@ class Sealer {
     this.#added[bucket] = sum | 0;
   }
 
-  /** Damaged sums stay as they are, so that no write hides their damage. */
+  /**
+   * Updates the tables' sums. Damaged sums are left as they are, so that no write hides the damage.
+   */
   end(stored: ReadTxn): void {
     if (Object.values(this.#added).every((sum) => sum === 0)) return;
     const sums = decodeSums(stored.get('checksums', sumsKey));
@@ -105,9 +107,10 @@ export function* sealParts(
 }
 
 /**
- * A commit's own searches verify nothing. A damaged key could make one put a sound record where no
- * read finds it, or between a lost key and the damaged record that shows its loss. The entries have
- * been applied, so the commit goes ahead, but the page becomes a hole first.
+ * The searches that lmdb makes during a commit verify no checksums. A damaged key could make a
+ * search insert a sound record where no read finds it. It could also insert the record between a
+ * lost key and the damaged record that shows the loss. The entries have been applied already, so
+ * the commit goes ahead, but the page is first reported as a hole.
  */
 function placeChecker(indexPlaces: () => IndexPlaces, listener: DamageListener) {
   let places: IndexPlaces | undefined;

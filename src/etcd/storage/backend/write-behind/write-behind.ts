@@ -34,7 +34,7 @@ type Before = {
   readonly layers: ReadonlySet<Layer>;
 };
 
-/** Each pin adds a layer, and each lookup visits them all. */
+/** Each pinned view adds a layer, and each lookup visits all layers, so their number is bounded. */
 const layersMax = 64;
 
 /**
@@ -49,8 +49,9 @@ const layersMax = 64;
  * so holds whole transactions. No acknowledged write is lost: a start goes back to the checkpoint
  * and replays the log from its applied index (docs/adr/0003-durability.md and 0013).
  *
- * A long write goes to the store in commits that leave it partial, after a whole one of all that
- * came before. A crash in between is like any other between two checkpoints.
+ * Before a long write, everything pending goes into one whole commit. The long write then reaches
+ * the store in partial commits, which are never checkpointed. So a crash during a long write is
+ * like any other crash between two checkpoints.
  */
 export class WriteBehindBackend implements FileBackend {
   readonly #below: CommittingBackend & FileBackend;
@@ -205,8 +206,9 @@ export class WriteBehindBackend implements FileBackend {
   }
 
   /**
-   * Commits early, because counts and scans afterwards must merge what is pending. It waits only at
-   * the bound of all writes: a commit takes longer than the slices that it holds.
+   * Backpressure during a long write. It starts a commit early, because later counts and scans must
+   * merge whatever is still pending. But it makes the writer wait only when the backlog is full,
+   * because a commit takes longer than the slices that filled it.
    */
   #roomInLongWrite(): Promise<void> | undefined {
     const share = this.#pendingBytes() / this.#backlogBytes;
@@ -299,7 +301,7 @@ export class WriteBehindBackend implements FileBackend {
   }
 
   #afterWrite(): void {
-    // Only `room` commits part of a long write: its last write must go into a whole commit.
+    // During a long write only `room` commits, because the last write must go into a whole commit.
     if (this.#before !== undefined) return;
     if (this.#committing !== undefined || (this.#history.isEmpty && this.#keys.isEmpty)) return;
     const mayCommitHistory = !this.#mustStayWhole && this.#below.isPacing !== true;
@@ -363,7 +365,10 @@ export class WriteBehindBackend implements FileBackend {
   }
 }
 
-/** A commit does not change what a pin merges, so its many slices ask for only one. */
+/**
+ * A commit does not change the layers that a pinned view merges. So the view asks the lane for a
+ * commit only once, however many slices read from it.
+ */
 function frozenView(lane: Lane): LaneView {
   let hasMerged = false;
   const noteMerged = (): void => {
