@@ -18,7 +18,9 @@ import { SimpleTokens } from './auth/simple-token.ts';
 import { confStateJson } from './membership/member-json.ts';
 import { confStateKey } from './membership/membership.ts';
 
-/** The most that a step adds to a bulk load's index: a key with its record takes below 5 KiB. */
+/**
+ * The most that one step adds to a bulk load's index. A key with its record takes less than 5 KiB.
+ */
 const stepBytesMax = limits.bulkLoadStep.records * 5 * 1024;
 
 export function bulkLoadBytesMax(): number {
@@ -32,7 +34,7 @@ export type FillOptions = {
   /** Defaults to the value in limits.ts, or less in a small container. */
   readonly heldBytesMax?: number;
   readonly isSynced?: boolean;
-  /** Ends the work with its reason. */
+  /** If it aborts, the work rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 };
 

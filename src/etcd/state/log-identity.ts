@@ -1,7 +1,8 @@
 /**
- * Ties a store to its log. A restored member can have the ids of the one that it replaces, so a new
- * log's metadata also has the time of its creation. The store keeps a copy of that metadata, and a
- * start compares the two. A store without one, from 0.6.0 or an import, accepts its first log.
+ * Ties a store to its log. A restored member can have the same ids as the member that it replaces,
+ * so a new log's metadata also holds the time of its creation. The store keeps a copy of that
+ * metadata, and a start compares the two. A store without a copy, from 0.6.0 or from an import,
+ * accepts the first log that it meets.
  */
 import { concatBytes, equalBytes, utf8Bytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -9,7 +10,10 @@ import { encodeMetadata } from '../../proto/generated/etcdserverpb.ts';
 import type { Backend, ReadTxn } from '../storage/backend/backend.ts';
 
 const key = utf8Bytes('logMetadata');
-/** Field 15, with a length. etcd and older releases skip it, and copy it to each new segment. */
+/**
+ * The protobuf tag of field 15, length-delimited. etcd and older releases ignore the field, but
+ * copy it to each new segment.
+ */
 const createdTag = 0x7a;
 
 export function newLogMetadata(
@@ -26,7 +30,10 @@ export function readLogIdentity(txn: ReadTxn): Uint8Array | undefined {
   return metadata && Uint8Array.from(metadata);
 }
 
-/** Call it before the log is applied, so that no checkpoint has its entries without its identity. */
+/**
+ * Call it before the log is applied, so that no checkpoint holds a log's entries without that log's
+ * identity.
+ */
 export function recordLogIdentity(backend: Backend, metadata: Uint8Array | undefined): void {
   const recorded = backend.read(readLogIdentity);
   if (metadata === undefined || (recorded !== undefined && equalBytes(recorded, metadata))) return;

@@ -50,7 +50,7 @@ export type StateSettings = Machine & {
   readonly storeCheckMs?: number;
 };
 
-/** What a state that replaces another takes over from it. */
+/** The settings, plus the parts that a new state takes over from the state that it replaces. */
 export type CheckedSettings = StateSettings & {
   readonly damage: StoreDamage;
   readonly checker: StoreChecker;

@@ -25,8 +25,9 @@ export function processPageStats(storeBytes: () => number): PageFacts {
 }
 
 /**
- * Without mincore a prefetch also reads pages that are in memory. Counting those reads would keep
- * it going for as long as a load lasts, so the pages that came from the disk are counted instead.
+ * Without mincore, a prefetch also reads pages that are already in memory. Counting those reads
+ * would keep the prefetching on for as long as a load lasts. So the pages that came from the disk
+ * are counted instead.
  */
 function faultCount(): number {
   const { majorPageFault, fsRead: sectors } = process.resourceUsage();
@@ -35,8 +36,9 @@ function faultCount(): number {
 }
 
 /**
- * Without Linux's count of the time spent running and waiting for a core, all work is a wait. The
- * count is read again only after enough work to contain a wait that matters.
+ * Measures how long the event loop was blocked: its active time, minus the time that Linux reports
+ * it as running or waiting for a core. Without those figures, all active time counts as blocked.
+ * They are read again only after enough activity to contain a wait that matters.
  */
 function blockedTimer(): () => number {
   let [readAtActiveMs, blockedMs] = [Number.NEGATIVE_INFINITY, 0];
@@ -81,9 +83,10 @@ export class PageFaultMonitor {
   }
 
   /**
-   * Prefetching costs a third of the rate of writes. Where the store fits into memory, faults are
-   * transient, or concern the program's own pages. They then start it only if they have held up the
-   * event loop, which a fast disk does not, and each buys only a moment.
+   * Prefetching lowers the write rate by a third. If the store fits into memory, faults are
+   * transient, or concern the program's own pages. They then start the prefetching only if they
+   * have blocked the event loop, which they do not on a fast disk, and each fault keeps it on for
+   * only a moment.
    */
   #sample(nowMs: number): void {
     const { faultsMin, keptMs, keptMsPerFault } = limits.pageWaits;

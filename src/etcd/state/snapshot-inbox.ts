@@ -12,12 +12,15 @@ import { estimateStoreBytes } from './store-size.ts';
 
 type InboxOptions = Machine & { readonly dir: DataDir; readonly meter?: StateMeter };
 
-/** The free room that a refused snapshot needed, and until when the next is taken to need it. */
+/**
+ * The free space that a refused snapshot needed. Until `untilMs`, the next snapshot is assumed to
+ * need as much.
+ */
 type Shortage = { readonly neededBytes: number; readonly untilMs: number };
 
 /**
- * Stores the databases that a leader sends. It keeps only one that is whole and that the volume has
- * room to load, because a member that has acknowledged a snapshot cannot go back.
+ * Stores the databases that a leader sends. It keeps a database only if it is intact and the volume
+ * has room to load it, because a member that has acknowledged a snapshot cannot go back.
  */
 export class SnapshotInbox {
   readonly #options: InboxOptions;
@@ -41,7 +44,7 @@ export class SnapshotInbox {
     const { dir, disk, stores, clock, meter } = this.#options;
     const path = dir.receivedDatabase(index);
     const freeBytes = await stores.freeBytes(dir.snap);
-    // The leader tries again and again, and need not send all of it to be refused.
+    // The leader retries again and again, so refuse before it has sent the whole database.
     const shortage = this.#shortage;
     if (shortage && clock.monotonicMs() < shortage.untilMs && freeBytes < shortage.neededBytes) {
       throw this.#noRoom(shortage.neededBytes, freeBytes);
@@ -82,7 +85,10 @@ export class SnapshotInbox {
     }
   }
 
-  /** Reads a stored database through, and throws if it is unusable. Both sizes include its file. */
+  /**
+   * Reads all of a stored database, and throws if it is unusable. Both of the returned sizes
+   * include the database's own file.
+   */
   async measure(
     index: number,
     stateBytes: number,
@@ -92,7 +98,8 @@ export class SnapshotInbox {
     const file = stores.openBbolt(dir.receivedDatabase(index));
     try {
       const { appliedIndex, compactRevision } = marksOf(file);
-      // Raft goes on from the snapshot's index, and the state from the database's.
+      // Raft continues from the snapshot's index, and the state from the database's, so they must
+      // match.
       if (appliedIndex !== index) {
         throw new Error(`the snapshot of index ${index} has a database of index ${appliedIndex}`);
       }

@@ -17,7 +17,10 @@ export function applySnapshotMembers(backend: Backend, snapshot: Snapshot, log: 
   applyMembers(backend, storeV2Of(snapshot, log), confState, log);
 }
 
-/** Copies an outline's members to its whole state: the snapshot's message is not stored. */
+/**
+ * Copies the members from a snapshot's outline to the loaded state. They cannot be derived again,
+ * because the snapshot's raft message is not stored.
+ */
 export function copyMembers(outline: Backend, whole: Backend): void {
   whole.write((txn) => {
     for (const bucket of ['members', 'members_removed', 'meta'] as const) {

@@ -45,8 +45,9 @@ export class StateReaders {
   }
 
   /**
-   * A client's stream is paced to favour writes. A member's is not, because it must outrun the
-   * growing log. With `signal`, a client's stream fails at its next step, also while it is planned.
+   * A client's stream is paced to favour writes. A member's stream is not, because it must outrun
+   * the growing log. Once `signal` aborts, a client's stream fails at its next step, even while the
+   * file is still being planned.
    */
   async openDatabase(
     state: OpenState,
@@ -115,7 +116,10 @@ export class StateReaders {
     }
   }
 
-  /** HashKV for a comparison of members. All hash at once, so it must not fill their volumes. */
+  /**
+   * HashKV for a comparison of members. All members hash at once, so a hash is cut off before it
+   * can fill the volumes.
+   */
   async hashKv(state: OpenState, revision: number, signal: AbortSignal): Promise<HashKvAnswer> {
     const cutOff = new AbortController();
     const { close } = this.#begin(state, () => cutOff.abort());

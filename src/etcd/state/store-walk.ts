@@ -17,15 +17,15 @@ const sliceMs = 0.5;
 /** Shorter rests would wake the member more often than its clients do. */
 const restMs = { least: 10, most: 1_000 };
 /**
- * lmdb reuses no page while a walk runs, so writes make the file grow. After this much growth the
- * walk rests no more.
+ * lmdb reuses no page while a walk runs, so writes make the file grow. After this much growth, the
+ * walk stops resting.
  */
 const hurryBytes = 64 * 1024 * 1024;
 const roomCheckMs = 1_000;
 
 /**
- * Walks a store beside its clients. Returns true if it has found nothing. It rejects if the walk
- * cannot end, as after an I/O error, and that proves nothing about the store.
+ * Walks a store while clients use it. Returns true if it has found no damage. It rejects if the
+ * walk cannot finish, for example after an I/O error, which proves nothing about the store.
  */
 export async function walkStore(walk: StoreWalk): Promise<boolean> {
   const { backend, only, found } = walk;
@@ -41,7 +41,8 @@ export async function walkStore(walk: StoreWalk): Promise<boolean> {
     await backend.walk({ only, pause: pauseOf(walk), found: report });
     return doubted;
   };
-  // The second read of a count or a sum is a second walk.
+  // Damage counts only if a second read confirms it. For a count or a sum, that takes a second
+  // walk.
   const doubted = await walkOnce(new Set());
   if (doubted.size > 0 && (await walkOnce(doubted)).size > 0 && isClean) {
     throw new Error('two walks of the store found different sums wrong');

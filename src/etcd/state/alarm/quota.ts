@@ -16,7 +16,9 @@ export function txnCost(request: TxnRequest): number {
   return Math.max(branchCost(request.success), branchCost(request.failure));
 }
 
-/** Only puts count, so a replica without room still learns of leases and compactions. */
+/**
+ * Only puts have a cost, so a replica that is out of space still applies leases and compactions.
+ */
 export function replayCost({ revision }: Step): number {
   let cost = 0;
   for (const change of revision?.changes ?? []) if (!change.isDeleted) cost += putCost(change);
@@ -42,15 +44,18 @@ export function hasSpace(sizeBytes: number, cost: number, quotaBytes: number | u
 
 const mebibyte = 1024 * 1024;
 
-/** A quota to suggest, in whole MiB, of which the store fills `share` and at most four fifths. */
+/**
+ * Suggests a quota, in whole MiB, such that the store fills `share` of it, but at most four fifths.
+ */
 export function quotaWithHeadroom(sizeBytes: number, share = 1): number {
   return Math.ceil(sizeBytes / Math.min(share, 0.8) / mebibyte) * mebibyte;
 }
 
 /**
- * The quota that a store needs after its conversion from etcd; undefined if the present one will
- * do. It will if a twentieth of it stays free or the store has not grown. A database that was full
- * under etcd already is converted as it is, so that it can be compacted.
+ * Returns the quota that a store needs after its conversion from Go etcd, or undefined if the
+ * current quota suffices. It suffices if a twentieth of it stays free, or if the store has not
+ * grown. A database that was already full under Go etcd is converted as it is, so that it can be
+ * compacted.
  */
 export function quotaAfterConversion(
   etcdBytes: number,

@@ -1,4 +1,7 @@
-/** The entries that move the revision forward, past those of writes that the cluster has lost. */
+/**
+ * Applies the entries that move the revision forward, past the revisions of writes that the cluster
+ * has lost.
+ */
 import type { RevisionRaise } from '../../../proto/generated/replicapb.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
 import type { ApplyContext } from './context.ts';

@@ -13,7 +13,7 @@ import type { ReadSteps } from '../mvcc/sliced-read.ts';
 import type { MvccWriteTxn } from '../mvcc/write-txn.ts';
 import type { State } from './state.ts';
 
-/** A response, or the reads that make it from the state just after its entry. */
+/** An encoded response, or the reads that will build it from the state just after its entry. */
 export type ResponseBody = Encoded | (() => ReadSteps<Encoded>);
 
 /** The state that a request reads and changes. One instance serves a whole batch. */

@@ -64,7 +64,10 @@ export function confChangeIn(entry: Entry): ConfChange {
   }
 }
 
-/** For readers that only look ahead or back; undefined for anything but a readable request. */
+/**
+ * Decodes an entry for code that only inspects the log and does not apply it. Returns undefined for
+ * anything but a readable request.
+ */
 export function maybeDecodeRequest(entry: Entry): InternalRaftRequest | undefined {
   if (entry.type !== EntryType.EntryNormal || entry.data.length === 0) return undefined;
   try {
@@ -76,8 +79,9 @@ export function maybeDecodeRequest(entry: Entry): InternalRaftRequest | undefine
 }
 
 /**
- * Only v2 requests have field 2: their method, or the whole request if an internal one wraps it. A
- * failed decoding would not tell them apart, since a QGET also decodes as a put of an empty key.
+ * Only v2 requests have field 2. It holds their method, or the whole v2 request if an
+ * InternalRaftRequest wraps it. Trying to decode the entry would not tell the two kinds apart,
+ * because a QGET also decodes as a put of an empty key.
  */
 function maybeV2Request(data: Uint8Array): V2Request | undefined {
   if (data[0] !== idTag && data[0] !== secondTag) return undefined;

@@ -41,7 +41,7 @@ export class TxnTarget implements ImportTarget {
   readonly #index: KeyIndex;
   readonly #seen: SeenKeys;
 
-  /** `seen` must have seen every key of the store. */
+  /** `seen` must have been given every key that the store has. */
   constructor(txn: WriteTxn, index: KeyIndex, seen: SeenKeys) {
     this.txn = txn;
     this.#index = index;
@@ -81,7 +81,7 @@ export class TxnTarget implements ImportTarget {
 
 export class BulkTarget implements ImportTarget {
   readonly txn: BulkLoad;
-  /** Only long keys go through it. */
+  /** Used only for long keys. */
   readonly #index: KeyIndex;
   readonly #record = new ValueRef();
 

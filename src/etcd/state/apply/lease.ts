@@ -30,7 +30,8 @@ export function* applyLeaseRevoke(
     write.asked.deletes += keys.length;
     for (const key of keys) write.deleteKey(key);
   }
-  // The lease goes in the last slice, so that no client finds it gone while its keys can be read.
+  // The lease is removed in the last slice, so that no client finds it gone while its keys can
+  // still be read.
   state.lessor.revoke(write.txn, ID);
   return emptyBytes;
 }

@@ -1,6 +1,6 @@
 /**
- * The entries of a replica. A revision applies only as the next one, and every other step can be
- * repeated, so retries and a second follower are harmless.
+ * Applies the entries of a replica. A revision is applied only if it is the next one, and every
+ * other step is safe to repeat. So retries and a second follower are harmless.
  */
 import { emptyBytes, latin1Text } from '../../../base/bytes.ts';
 import { revisionBump } from '../../../base/revision-bump.ts';
@@ -26,10 +26,15 @@ import { applyDeleteRange } from './kv.ts';
 import { applyLeaseRevoke } from './lease.ts';
 import { withRevision } from './request-sizes.ts';
 
-/** A lease has this TTL from its first key until the follower has asked the source. */
+/**
+ * A lease has this TTL from its first key until the follower has asked the source for the real TTL.
+ */
 const provisionalTtlSeconds = 60;
 
-/** The ordinary request that a revision in a short form stands for. */
+/**
+ * A revision may be given as a deleted range or a revoked lease, instead of a list of changes.
+ * Returns the ordinary request that such a revision stands for.
+ */
 export function deletionOf({ deletedRange, revokedLease: ID }: Revision): Write | undefined {
   if (deletedRange !== undefined) return { deleteRange: { ...deletedRange, prevKv: false } };
   return ID === 0n ? undefined : { leaseRevoke: { ID } };
@@ -101,7 +106,8 @@ export function applyStep(context: ApplyContext, step: Step): CompactionJob | un
   const { state, write } = context;
   const { leases, compaction, report, check, stop, request, refusal: refused } = step;
   if (step.hold !== undefined) state.replica.heldUntilMs = context.nowMs + step.hold.ms;
-  // A stopped replica still answers requests, or one would stay open for ever.
+  // A stopped replica still records requests and their refusals. Otherwise a request would stay
+  // open forever.
   const isAnswer = (request ?? refused) !== undefined && state.replica.isActive;
   const record = isAnswer ? state.replica.record : followingRecord(context);
   if (record === undefined) return undefined;
@@ -136,7 +142,8 @@ function isEmpty(txn: ReadTxn, lease: bigint): boolean {
 
 function merged({ report: last, seededMs }: ReplicaRecord, report: Report): Report {
   const before = last ?? report;
-  // A time after this report's is from a clock that was ahead. Only the lag by that clock is kept.
+  // A stored time that is later than this report came from a clock that was ahead. Only the lag
+  // that was measured by that clock is kept.
   const knownMs = before.completeMs || seededMs;
   const lagMs = Math.max(0, before.atMs - knownMs);
   const completeMs = knownMs > report.atMs ? report.atMs - lagMs : before.completeMs;
@@ -151,7 +158,10 @@ function merged({ report: last, seededMs }: ReplicaRecord, report: Report): Repo
   };
 }
 
-/** Ends the role. A forced promotion bumps the revision past those that the source may have. */
+/**
+ * Ends the role of a replica. A forced promotion bumps the revision past every revision that the
+ * source may have reached.
+ */
 export function applyPromotion(context: ApplyContext, asked: Promotion): CompactionJob | undefined {
   const { state, write, index, nowMs } = context;
   const { replica, lessor } = state;

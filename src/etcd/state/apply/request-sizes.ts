@@ -1,6 +1,7 @@
 /**
- * The least that the source's `--max-request-bytes` and `--max-txn-ops` can be, by what it has
- * stored. No call tells them, and a replica enforces its own from its promotion on.
+ * Lower bounds for the source's `--max-request-bytes` and `--max-txn-ops`, inferred from what the
+ * source has stored. No call reports those flags, and a replica enforces its own values once it is
+ * promoted.
  */
 import { compareBytes, equalBytes } from '../../../base/bytes.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -13,7 +14,7 @@ import type { MvccWriteTxn } from '../mvcc/write-txn.ts';
 
 type RequestSizes = Pick<ReplicaRecord, 'requestBytes' | 'txnOps'>;
 
-/** Raises the sizes to those of a revision, which must not be applied yet. */
+/** Raises the known sizes to those of a revision. Call it before that revision is applied. */
 export function* withRevision(
   known: RequestSizes,
   changes: readonly Change[],
@@ -23,11 +24,11 @@ export function* withRevision(
   let deleted: Uint8Array | undefined;
   for (const { key, value, isDeleted } of changes) {
     if (!isDeleted) requestBytes += key.length + value.length;
-    // Deletions in the order of their keys may be one range, or one lease.
+    // Deletions in ascending key order may come from one operation: a range, or a revoked lease.
     if (!isDeleted || deleted === undefined || compareBytes(deleted, key) >= 0) txnOps += 1;
     deleted = isDeleted ? key : undefined;
   }
-  // A put with `ignore_value` keeps a value that its request does not have.
+  // An unchanged value may come from a put with `ignore_value`, whose request does not contain it.
   for (const { key, value, isDeleted } of changes) {
     if (requestBytes <= known.requestBytes) break;
     if (write.budget.spend(1, key.length)) yield;
@@ -41,7 +42,10 @@ export function* withRevision(
   };
 }
 
-/** For a seed: its largest key with its value, and the most puts of one revision. */
+/**
+ * Measures the store of a new replica: the largest key with its value, and the largest number of
+ * puts in one revision.
+ */
 export function sizesInHistory(txn: ReadTxn): RequestSizes {
   let [requestBytes, txnOps, main, puts] = [0, 0, 0, 0];
   for (const [at, record] of txn.range('history', historyKey(0, 0), undefined, {

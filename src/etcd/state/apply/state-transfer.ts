@@ -133,7 +133,7 @@ class KeyBucketCursor implements Cursor {
     });
   }
 
-  /** The file's writer does not see the keys of `fill`, so their order is checked here. */
+  /** The file's writer does not see the keys that `fill` writes, so their order is checked here. */
   #writeKey(bytes: Uint8Array, key: number, tombstone: boolean, target: Buffer, at: number): void {
     const main = mainOf(bytes, key);
     const sub = subOf(bytes, key);

@@ -112,7 +112,10 @@ export class AuthStore {
     return this.#users.get(name);
   }
 
-  /** Whether the user exists, and is not a later one of the same name. */
+  /**
+   * Whether the user exists and already existed at this auth revision. A user that was deleted and
+   * added again since then does not count.
+   */
   hasUserSince(name: string, revision: number): boolean {
     return this.#users.has(name) && (this.#added.get(name) ?? 0) <= revision;
   }
@@ -277,7 +280,9 @@ export class AuthStore {
     return permissions?.isRoot === true ? everyKey : (permissions?.read ?? noKeys);
   }
 
-  /** The first key from `key` on that none of the user's ranges has; undefined if there is none. */
+  /**
+   * The first key from `key` on that the user has no permission for, or undefined if there is none.
+   */
   nextForbiddenKey(info: AuthInfo, type: PermissionType, key: Uint8Array): Uint8Array | undefined {
     const permissions = this.#permissionsOf(info.username);
     return permissions === undefined ? key : permissions[type].nextOutside(key);

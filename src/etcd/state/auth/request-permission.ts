@@ -71,7 +71,10 @@ export function checkLeaseReadAllowed(asking: AuthContext, lease: bigint): void 
   checkAttachedKeys(asking, lease, 'read');
 }
 
-/** Checks one key of each permitted range, so the cost does not grow with the lease. */
+/**
+ * Checks only one key in each range that the user may access, so the cost does not grow with the
+ * number of the lease's keys.
+ */
 function checkAttachedKeys(asking: AuthContext, lease: bigint, type: 'read' | 'write'): void {
   const { auth, info, attachedKeys } = asking;
   if (lease === 0n || auth.isRoot(info)) return;

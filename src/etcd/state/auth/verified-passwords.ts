@@ -13,14 +13,18 @@ type VerifiedPasswordsOptions = {
   readonly keptMsMax: number;
 };
 
-/** Digests by stored hash, so a changed password or a deleted user finds none. */
+/**
+ * `byHash` maps a stored bcrypt hash to the digest of the password that matched it. So a changed
+ * password or a deleted user finds no digest.
+ */
 type Digests = { readonly key: Uint8Array; readonly byHash: Map<string, Uint8Array> };
 
 const keyBytes = 32;
 
 /**
- * Spares a bcrypt for a password that has recently matched. Any other password costs a whole one.
- * Digests allow fast guessing if memory leaks out, so all are soon dropped with their key.
+ * Skips bcrypt for a password that has recently matched. Any other password still costs a full
+ * bcrypt. If the process's memory leaked out, the digests would allow fast guessing, so all of them
+ * are dropped after a short time, together with their key.
  */
 export class VerifiedPasswords {
   readonly #options: VerifiedPasswordsOptions;

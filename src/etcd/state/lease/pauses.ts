@@ -1,11 +1,14 @@
 type Pause = { readonly startMs: number; readonly endMs: number };
 
-/** Only a run of ever shorter pauses fills the list. The earliest is then forgotten. */
+/** Only a series of ever shorter pauses can fill the list. The earliest pause is then forgotten. */
 const pausesMax = 64;
 
-/** The times in which the leader could apply no entries. */
+/** Records the periods in which the leader could not apply entries. */
 export class Pauses {
-  /** Ended pauses, each longer than all later ones. No other can be the longest since any time. */
+  /**
+   * Pauses that have ended, each longer than all later ones. A pause that is followed by a longer
+   * one is dropped, because it can never be the longest since any given time.
+   */
   #ended: readonly Pause[] = [];
   #startMs: number | undefined;
 

@@ -13,9 +13,10 @@ export const oldestClusterVersion: EtcdVersion = { major: 3, minor: 0 };
 export const oldestPeerVersion: EtcdVersion = { major: 3, minor: 5 };
 
 /**
- * The server version that a member reports to its peers. Leaders of either server raise the
- * cluster's version to the lowest that they are told, so one member that tells the present one
- * holds it. A member that does not know it yet tells the lowest that may be in use.
+ * The server version that a member reports to its peers. A leader, whether Go etcd or etcd-ts,
+ * raises the cluster version to the lowest version that the members report. So one member can hold
+ * the cluster version by reporting it as its own. If that member does not know the cluster version
+ * yet, it reports the lowest version that may be in use.
  */
 export function versionForPeers(isHolding: boolean, clusterVersion: string | undefined): string {
   if (!isHolding) return servedEtcdVersion;

@@ -65,7 +65,9 @@ export class Membership {
     return membership;
   }
 
-  /** A membership that is stored nowhere, for replaying a log. It takes any number of learners. */
+  /**
+   * Builds a membership that is not stored, for replaying a log. It allows any number of learners.
+   */
   static of({ members, removed }: Roster): Membership {
     const membership = new Membership(Number.POSITIVE_INFINITY);
     for (const member of members) membership.#members.set(member.id, member);

@@ -6,10 +6,11 @@ import { confStateJson, memberJson, parseConfStateJson } from './member-json.ts'
 import { confStateKey, Membership, type Roster } from './membership.ts';
 
 /**
- * The members that a cluster really has. etcd 3.5 runs on the list in its v2 tree, and the copy in
- * its database lacks promotions, names, client URLs and new peer URLs, and may keep removed
- * members. So raft's configuration decides who is a member and in which role, the tree gives the
- * rest, and the stored list only fills gaps. A member that neither describes has no peer URLs.
+ * Works out the members that a cluster really has. etcd 3.5 runs on the list in its v2 store
+ * (`tree`). The copy in its database (`stored`) lacks promotions, names, client URLs and new peer
+ * URLs, and may keep removed members. So raft's configuration decides who is a member and in which
+ * role, the v2 store gives the other fields, and the database only fills gaps. A member that
+ * neither list describes has no peer URLs.
  */
 export function effectiveRoster(
   stored: Roster,
@@ -73,8 +74,9 @@ export function repairRoster(
 }
 
 /**
- * For a snapshot file, which has no tree. Its copy of raft's configuration may date from before a
- * restore, so it is trusted only for the promotion of members that are listed.
+ * Repairs the members of a snapshot file, which has no v2 store. The file's copy of raft's
+ * configuration may date from before a restore, so it is trusted only to promote learners that the
+ * file lists.
  */
 export function repairPromotions(txn: WriteTxn): void {
   const text = txn.get('meta', confStateKey);

@@ -27,7 +27,7 @@ const fillChangesMax = 4_096;
 const filledShare = 7 / 8;
 /** An eviction leaves this share, because each one visits every block. */
 const keptShare = 3 / 4;
-/** A full cache evicts only after lists have read this multiple of its size past it. */
+/** A full cache evicts blocks only after lists have missed it by this multiple of its size. */
 const missedPerEviction = 2;
 
 /** The changes since a sliced read began; they are applied to the blocks it adds to the cache. */
@@ -45,10 +45,11 @@ export class CacheFill {
  * Caches encoded blocks of lists, so that a repeated list is assembled from a few hundred views
  * instead of two store reads per key. `current` holds blocks of the latest state, whose changed
  * keys are refreshed on demand. `past` holds, for a few older revisions, the blocks that `current`
- * cannot serve. Eviction is least recently used: first a block's entries, then its count.
+ * cannot serve. The least recently used blocks are evicted: first a block's entries, then its
+ * count.
  *
- * A full cache changes slowly. If it took every block, lists that together exceed it would replace
- * each block before its next use, and pay for collecting it.
+ * A full cache deliberately changes slowly. If it accepted every new block, lists that together
+ * exceed it would evict each block before its next use, and only add garbage to collect.
  */
 export class BlockCache {
   readonly bounds: BlockCacheBounds;
@@ -105,7 +106,7 @@ export class BlockCache {
     }
   }
 
-  /** Stands for `changed` when the changes are too many to tell. */
+  /** Call it instead of `changed` when there are too many changes to list. It empties `current`. */
   changedAnywhere(): void {
     this.#current.keep([]);
     for (const fill of this.#fills) fill.isTooMuch = true;

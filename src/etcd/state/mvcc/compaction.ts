@@ -30,35 +30,47 @@ export const finishedCompactKey = Buffer.from('finishedCompactRev');
 export const scheduledCompactKey = Buffer.from('scheduledCompactRev');
 
 /**
- * In the bucket `local`: the finished revision, as long as only compactions that check every old
- * record have run. Those of 0.2.0 and before could miss versions, which then outlived their keys.
+ * A key in the bucket `local`. It holds the revision of the last finished compaction, provided that
+ * every compaction since the last sweep has checked all old records. Compactions of 0.2.0 and
+ * earlier could miss versions, which then outlived their keys as orphans.
  */
 const sweptKey = Buffer.from('sweptRev');
 
 /**
- * Each revision that clients write lets this many records be read or deleted without a rest, so
- * that compaction outruns the clients of a saturated member. Unused credit is kept up to a bound.
+ * Each revision that clients write earns the compaction this many records to read or delete without
+ * resting, so that it outruns the clients of a saturated member. Unused credit is kept up to
+ * `creditMax`.
  */
 const creditPerWrite = 4;
 const creditMax = 8 * limits.compactionStepRecords;
-/** Pages that one commit may change: a checkpoint writes them, and the log waits behind it. */
+/**
+ * The pages that one commit may change. A checkpoint writes them, and WAL writes wait behind it.
+ */
 const pagesPerCommit = 400;
 const recordsPerPage = 8;
-/** 1 MB. More replaced records than this only cost lookups. */
+/**
+ * The capacity of the filter of replaced records, about 1 MB. More records only cost extra lookups.
+ */
 const filteredRecordsMax = 500_000;
 
 export type CompactionJob = {
   readonly to: number;
   /** Whether etcd would remember the hash of this compaction. */
   readonly wantsHash: boolean;
-  /** The revision before a bump. That has removed old records, so earlier hashes no longer hold. */
+  /**
+   * Set for a bump, to the revision before it. The bump has removed old records, so hashes from
+   * earlier compactions are no longer valid.
+   */
   readonly bumpedFrom?: number;
 };
 
 /** The batch size and sleep of etcd's flags. */
 export type CompactionBatch = {
   readonly recordsMax: number;
-  /** The pause for each batch. The rests for client writes count towards it, also the scan's. */
+  /**
+   * The pause after each batch. Rests that were taken for client writes count towards it, including
+   * those during the scan.
+   */
   readonly sleepMs: number;
   readonly sleep: (ms: number, signal: AbortSignal | undefined) => Promise<void>;
 };
@@ -67,7 +79,7 @@ type CompactionContext = {
   readonly backend: Backend;
   readonly index: KeyIndex;
   readonly stepRecords: number;
-  /** Those of the compaction that ended at this one's `from`, or none. */
+  /** The hashed spans of the compaction that ended at this compaction's `from`. It may be empty. */
   readonly spans: readonly Span[];
   readonly ahead: Pick<ReadAhead, 'history' | 'records' | 'obsolete'>;
   /** Resolves when the next step may run. False means stop; a restart resumes the job. */
@@ -97,18 +109,22 @@ export type CompactionEnd = {
 };
 
 /**
- * Deletes the versions that no read at or after `to` needs: those superseded at or before `to`, and
- * tombstones before `to`. It reads the history up to `to`, and returns undefined if it is stopped.
+ * Deletes the versions that no read at or after `to` needs: versions that were superseded at or
+ * before `to`, and tombstones before `to`. It reads the history up to `to`, and returns undefined
+ * if it is stopped.
  *
- * A record up to `from` is compared with the index, so whatever an earlier compaction left goes
- * now. A later one marks its predecessor, which is cheaper; `from` must be late enough that no
- * record after it has been deleted. A sweep has `from` equal to `to`. A span that the previous
- * compaction has compared is skipped, unless a later record replaces one of its own. It is then
- * read for its hash, and only the replaced records are looked up.
+ * A record up to `from` is compared with the index, so whatever an earlier compaction left behind
+ * is deleted now. A record after `from` marks its predecessor as obsolete, which is cheaper. That
+ * requires that no record after `from` has been deleted yet. A sweep has `from` equal to `to`.
  *
- * It alternates between finding such records and deleting them in revision order, so a tombstone
- * goes after the versions that it hides and every state in between is sound. The hash matches
- * etcd's compaction hash: a record is hashed when the scan passes it, and deleted only afterwards.
+ * A span that the previous compaction has compared is skipped, unless a later record replaces one
+ * of the span's records. The span is then read again for its hash, but only the replaced records
+ * are looked up in the index.
+ *
+ * The compaction alternates between finding obsolete records and deleting them in revision order.
+ * So a tombstone is deleted after the versions that it hides, and every intermediate state is
+ * sound. The hash matches etcd's compaction hash, because a record is hashed when the scan passes
+ * it, and deleted only afterwards.
  */
 export async function runCompaction(
   context: CompactionContext,
@@ -142,12 +158,12 @@ class Compaction {
   #replaced: { readonly end: number; readonly filter: KeyFilter } | undefined;
   #seenRevision: number;
   #credit = 0;
-  /** The share of the current step that short reads have left. */
+  /** The fraction of the current step that is still unused. Several short reads share one step. */
   #stepLeft = 0;
   #orphans = 0;
   /** Records deleted since the last sleep. */
   #batched = 0;
-  /** An estimate of the pages that uncommitted deletions change, and of the last one's number. */
+  /** An estimate of how many pages the uncommitted deletions change, and of which page was last. */
   #pages = 0;
   #lastPage = -1;
 
@@ -161,7 +177,8 @@ class Compaction {
 
   async run(): Promise<CompactionEnd | undefined> {
     const { backend } = this.#context;
-    // Later writes go after the records to visit and deletions before them, so scans rarely merge.
+    // Commit what is pending. New writes then lie after the records to visit, and deletions before
+    // them, so the scans rarely have to merge pending changes.
     await backend.drain();
     const isDone =
       (await this.#scanOld()) &&
@@ -211,7 +228,10 @@ class Compaction {
     return await scanUpTo(this.#from + 1);
   }
 
-  /** Marks each span that loses a record with 1, or all if reading them is less work than this. */
+  /**
+   * Marks each span that loses a record with 1. If reading all spans is less work than finding
+   * those, it marks them all.
+   */
   async #findChangedSpans(): Promise<Uint8Array | undefined> {
     const { spans } = this.#context;
     const changed = new Uint8Array(spans.length + 1);
@@ -267,10 +287,12 @@ class Compaction {
       if (!tombstone) this.#kept.record(main, sub, keyValue);
       return;
     }
-    // No index is older than the history, unless a write to it was lost. The walk will find that.
+    // The index can be older than the history only if a write to it was lost. The store's check
+    // will find that.
     if (newest !== undefined && (newest.main - main || newest.sub - sub) < 0) return;
     if (newest === undefined && !tombstone) {
-      // Only a sweep expects orphans. Otherwise the index is damaged, and surgery needs the record.
+      // Only a sweep expects orphans. Otherwise the index is damaged, and `db surgery` needs the
+      // record to repair it.
       if (this.#from < this.#to) return;
       this.#orphans += 1;
     }
@@ -409,8 +431,8 @@ export function readRevisionMarks(txn: ReadTxn): {
 }
 
 /**
- * The history ends with the last revision. If that end is damaged, the index tells the revision
- * too, because it has the newest version of each key, also of a deleted one until its compaction.
+ * The history ends with the last revision. If that end is damaged, the index gives the revision
+ * too, because it has the newest version of each key, and keeps deleted keys until a compaction.
  */
 function lastRevisionOf(txn: ReadTxn): number {
   try {

@@ -24,7 +24,9 @@ export type HashKvAnswer = HashKvResult & {
    * not `hash`. As in etcd, the two differ only when no key is live.
    */
   readonly compactionHash?: number;
-  /** No key is live at `hashRevision`. The hash that is kept of a compaction does not say. */
+  /**
+   * Set if no key is live at `hashRevision`. A hash that was kept from a compaction never has it.
+   */
   readonly isEmpty?: true;
 };
 
@@ -38,9 +40,10 @@ const bytesPerStep = 512 * 1024;
 
 /**
  * Computes etcd's hash of the records up to `revision`. It covers every record above
- * `compactRevision` but only live ones below it, so members agree however far their background
- * deletion has got. When no key is live at `revision`, etcd hashes whatever it has not deleted yet;
- * we hash what it will have when it is done. Call it directly after `pin()`, outside a long write.
+ * `compactRevision`, but only live records below it, so members agree however far their background
+ * deletion has got. If no key is live at `revision`, etcd hashes whatever it has not deleted yet,
+ * and we hash what etcd will have left when it is done. Call it directly after `pin()`, outside a
+ * long write.
  */
 export async function hashKvOf(
   pin: PinnedRead,
@@ -77,7 +80,10 @@ type Hashed = {
   readonly index: KeyIndex;
   readonly revision: number;
   readonly compactRevision: number;
-  /** Whether an old record counts only if it is live at `revision`, and not at the compaction. */
+  /**
+   * If true, a record up to `compactRevision` counts only if it is live at `revision`. If false, it
+   * counts if it was live at `compactRevision`.
+   */
   readonly onlyAlive: boolean;
 };
 

@@ -1,7 +1,12 @@
-/** The bytes that a compaction at `last` removes, and one before `first` does not. */
+/**
+ * A compaction at `last` removes all of these bytes, and a compaction before `first` removes none.
+ */
 type Mark = { readonly first: number; last: number; bytes: number };
 
-/** At this many, neighbors merge into marks of up to `markShare` of the sum, which halves them. */
+/**
+ * When there are this many marks, neighbors merge into marks of up to `markShare` of all bytes,
+ * which halves their number.
+ */
 const marksMax = 128;
 const markShare = 1 / 32;
 
@@ -12,7 +17,9 @@ const markShare = 1 / 32;
 export class HistoryMarks {
   bytes = 0;
   #marks: Mark[] = [];
-  /** The newest mark. Most changes join it, and so visit no other object. */
+  /**
+   * The newest mark is kept in these fields. Most changes add to it, and so touch no other object.
+   */
   #first = 0;
   #last = 0;
   #openBytes = 0;

@@ -42,7 +42,7 @@ export class IndexUpdate {
   createRevision = 0;
   version = 0;
   lease = 0n;
-  /** That of the record that was read; 0 without one. */
+  /** The checksum of the record that was read, or 0 if there was no record. */
   checksum = 0;
   /** The added version's jump target; `jumpMain` is 0 if it has no target. */
   jumpMain = 0;

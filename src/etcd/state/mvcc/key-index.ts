@@ -47,8 +47,9 @@ export class KeyIndex {
   }
 
   /**
-   * `wasTombstone` and `oldChecksum` describe the replaced record. The new one gets its checksum at
-   * once, because the key's next change may come before the commit, and passes it here.
+   * `wasTombstone` and `oldChecksum` describe the replaced record. The new record gets its checksum
+   * at once, because the key may change again before the commit, and that change passes the
+   * checksum here as `oldChecksum`.
    */
   put(
     txn: PointTxn,
@@ -87,7 +88,7 @@ export class KeyIndex {
     return this.#hasLongKeys ? merge(shorts, this.#longRange(txn, from, to)) : shorts;
   }
 
-  /** Counts live keys without reading their records, and stops after `about` so many keys. */
+  /** Counts live keys without reading their records, and stops after roughly `about` keys. */
   countLive(
     txn: ReadTxn,
     from: Uint8Array,

@@ -22,7 +22,7 @@ function multiply(a: number, b: number): number {
 const shifts: number[] = [];
 for (let shift = 1 << 23; shifts.length < 53; shift = multiply(shift, shift)) shifts.push(shift);
 
-/** The CRC of the bytes behind `crc`, followed by those of `next`. */
+/** Combines two CRCs into that of the bytes that `crc` covers, followed by the bytes of `next`. */
 export function combineHashes(crc: number, next: HashPart): number {
   let moved = crc;
   for (let bit = 0, rest = next.bytes; rest > 0; bit++, rest = Math.floor(rest / 2)) {

@@ -64,8 +64,9 @@ export function* sortAndFilter(
 }
 
 /**
- * Views die young, while a copy of each response leaves tens of megabytes for a full collection.
- * But a view takes heap and keeps its whole chunk alive, so it must stand for enough bytes.
+ * When a sorted response uses views instead of a copy. Views are collected while they are young,
+ * but a copy of each response leaves tens of megabytes for a full garbage collection. On the other
+ * hand, a view takes heap and keeps its whole chunk alive, so it must cover enough bytes.
  */
 const viewed = { entriesMax: 10_000, entryBytesMin: 128, shareMin: 0.5 };
 

@@ -1,7 +1,10 @@
 import { hashBytes } from '../../../base/bytes.ts';
 import type { Revision } from './revision.ts';
 
-/** The entries that a key may take. They fill one line of the processor's cache. */
+/**
+ * The number of entries in a row, any of which a key may use. A row fills one line of the
+ * processor's cache.
+ */
 const ways = 8;
 /** With these, the table has 524,288 entries and takes 4 MiB. */
 const rows = 2 ** 16;
@@ -12,9 +15,9 @@ const subEnd = 2 ** (32 - sizeBits);
 const mainEnd = 2 ** 32;
 
 /**
- * Remembers the stored size of the keys' live versions, which the index does not have. It forgets
- * when it is full, but is never wrong: the hash of a key only chooses the row, and the revision
- * identifies the version.
+ * Remembers the stored size of each key's live version, which the index does not have. It forgets
+ * sizes when it is full, but never returns a wrong one: the hash of a key only chooses the row, and
+ * the revision identifies the version.
  */
 export class LiveSizes {
   readonly #words = new Uint32Array(2 * ways * rows);

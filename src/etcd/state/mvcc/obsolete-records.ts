@@ -4,7 +4,7 @@ export type ObsoleteRecord = Revision & { readonly isTombstone: boolean };
 
 /** Revisions of one group are sorted together. */
 const groupMains = 1_024;
-/** The memory of a group, in records. */
+/** The memory that a group itself takes, counted in records. */
 const groupRecords = 24;
 /** About 2 MB. The more records are deleted together, the fewer pages change twice. */
 const recordsMax = 250_000;

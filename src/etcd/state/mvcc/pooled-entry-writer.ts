@@ -7,7 +7,7 @@ import {
 import { EntryWriter } from './entry-run.ts';
 
 const noBuffer = Buffer.alloc(0);
-/** A larger entry gets its own buffer, so that a borrowed one is at least three quarters full. */
+/** A larger entry gets its own buffer, so that a pooled buffer is at least three quarters full. */
 const entryBytesMax = lentBufferBytes / 4;
 
 export type BufferSource = { take(): Buffer; give(buffer: Buffer): void };

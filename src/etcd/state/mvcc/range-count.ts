@@ -57,7 +57,8 @@ function* countInBlock(
   const startsBefore = compareBytes(block.from, from) < 0;
   const endsBehind = to !== undefined && isBefore(to, block.to);
   if (!startsBefore && !endsBehind) return block.count;
-  // A refresh at this revision would put outdated values into the block.
+  // The block has changed since this revision, so refreshing it now would put outdated values in
+  // it.
   if (block.changed.length > 0 && block.unchangedSince > revision) {
     return yield* countStored(point, { from, to: endsBehind ? to : block.to }, revision);
   }
@@ -127,12 +128,16 @@ function* countStored(point: ReadPoint, range: KeyRange, revision: number): Step
 
 /** lmdb counts this many keys in the time that reading one takes. */
 export const countedPerKey = 64;
-/** A stride takes its whole time even if the range ends sooner, so strides begin short and double. */
+/**
+ * Counting one stride takes its full time even if the range ends sooner. So the first stride is
+ * short, and each next stride is twice as long.
+ */
 const firstStride = 1_024;
 
 function* countLive(point: ReadPoint, { from, to }: KeyRange): Steps<number> {
   const { index, budget, cold } = point;
-  // The rest of this slice's budget stands for other pages than those of the count.
+  // The rest of this slice's budget is for pages that were prefetched for the list, and not for the
+  // pages that the count reads.
   if (cold?.isPrefetched === true) budget.keys = Math.min(budget.keys, 1);
   for (let [at, live, wanted] = [from, 0, firstStride]; ; wanted *= 2) {
     const allowed = Math.ceil(Math.max(budget.keys, 1)) * countedPerKey;

@@ -11,9 +11,15 @@ import type { KeyRange, ReadPoint, StopThreshold } from './read-point.ts';
 
 /** The run size for uncached reads, where it matters little. */
 const runBytesDefault = 32 * 1024;
-/** A typical key with its record. It makes a range of deleted keys worth caching too. */
+/**
+ * The size of a typical key with its index record. Counting it makes a range of deleted keys worth
+ * caching too.
+ */
 const indexEntryBytes = 64;
-/** Only the event loop fills the cache, so what a thread reads makes it change more slowly. */
+/**
+ * Only the event loop can fill the cache. So bytes that a thread reads count for only this share as
+ * misses, and cause evictions more slowly.
+ */
 const partMissedShare = 1 / 8;
 
 export type ScanQuery = {
@@ -28,7 +34,7 @@ export type ScanQuery = {
   readonly enough?: StopThreshold | undefined;
 };
 
-/** One slice of a gap, read by another scan. */
+/** One slice of a gap between cached blocks, which another scan has read, usually on a thread. */
 export type ScanPart = Pick<RangeScan, 'chunks' | 'length' | 'sizeBytes' | 'next'> & {
   readonly missedBytes: number;
 };
@@ -50,7 +56,9 @@ export class RangeScan {
   #keysRead = 0;
   #hasUsedCache = false;
   readonly #uncached: PooledEntryWriter;
-  /** The rest of the gap in which the last slice ended, if it was read past the cache. */
+  /**
+   * The rest of the gap in which the last slice ended, if that gap was read without being cached.
+   */
   #gap: KeyRange | undefined;
 
   constructor(point: ReadPoint, query: ScanQuery, pool?: BufferSource) {
@@ -73,7 +81,10 @@ export class RangeScan {
     return enough !== undefined && this.length >= enough.entries && this.sizeBytes >= enough.bytes;
   }
 
-  /** What comes next, if that needs nothing of the cache. Any thread can `readPart` of it. */
+  /**
+   * The next part of the list, if it can be read without the cache. Any thread can read a slice of
+   * it with `readPart`.
+   */
   get gap(): ScanQuery | undefined {
     const range = this.#gap;
     if (range === undefined || this.isComplete) return undefined;
@@ -82,7 +93,7 @@ export class RangeScan {
     return { ...this.#query, range, entriesMax, bytesMax: Number.POSITIVE_INFINITY };
   }
 
-  /** Reads this scan's only slice. */
+  /** Reads one slice without the cache. A scan that is used this way reads no second slice. */
   readPart(): ScanPart {
     const missedBytes = this.#passGap(this.#point, this.#query.range, this.#point.budget);
     this.#uncached.finish();
@@ -90,7 +101,10 @@ export class RangeScan {
     return { chunks, length, sizeBytes, next, missedBytes };
   }
 
-  /** Takes a part of `gap` in place of a slice. Throws if the response is too large. */
+  /**
+   * Adds a part of `gap` that was read elsewhere, instead of reading a slice. Throws if the
+   * response is too large.
+   */
   addPart({ chunks, length, sizeBytes, next, missedBytes }: ScanPart): void {
     const { to } = this.#gap as KeyRange;
     this.#collected(sizeBytes);
@@ -129,8 +143,9 @@ export class RangeScan {
   }
 
   /**
-   * A page of a list from the disk is not cached. Its blocks could displace the count of the list's
-   * remainder, and the next page would then read that part of the index again.
+   * A page of a paginated list is not cached while the store is disk-bound. Its blocks could evict
+   * the cached count of the list's remainder, and the next page would then read that part of the
+   * index again.
    */
   get #isColdPage(): boolean {
     return (

@@ -106,7 +106,7 @@ export class ReadAhead {
     return Math.max(loaded?.entries ?? 0, limits.slowReadKeysMax);
   }
 
-  /** `history`, with the index records of the keys. */
+  /** Like `history`, but also prefetches the index records of the keys. */
   async records(from: Uint8Array, to: Uint8Array): Promise<number> {
     const count = await this.history(from, to);
     const load = async (): Promise<void> => await this.#indexOf(this.#read(from, count));

@@ -10,8 +10,8 @@ import type { KeyIndex } from './key-index.ts';
 /** The fields of etcdserverpb.RangeRequest that decide the answer. */
 export type RangeQuery = Omit<RangeRequest, 'serializable'> & {
   /**
-   * Lets a list in key order end before its limit. The result then has `more`, although the rest
-   * may prove empty, and its `count` leaves the rest out.
+   * Lets a list in key order end before its limit. The result then has `more` set, although the
+   * rest may prove empty, and its `count` does not include the rest.
    */
   readonly enough?: StopThreshold | undefined;
 };
@@ -37,7 +37,7 @@ export type ColdRead = {
 
 /** The state that a read sees. */
 export type ReadPoint = {
-  /** Each slice may have another, of the same state. */
+  /** Each slice may get another transaction, but all of them show the same state. */
   readonly txn: ReadTxn;
   readonly budget: Budget;
   readonly index: KeyIndex;

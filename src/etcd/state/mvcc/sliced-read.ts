@@ -68,7 +68,7 @@ export class SlicedRead<T> {
     return this.#scan;
   }
 
-  /** What it has collected. */
+  /** The size of the results so far. */
   get bytes(): number {
     return this.#resultBytes + (this.#scan?.sizeBytes ?? 0);
   }

@@ -23,10 +23,13 @@ type ReadsParts = {
   readonly compactRevision: () => number;
 };
 
-/** A key of a lease takes its view, and copies of its name on the way to the client. */
+/**
+ * The memory of one key of a lease: a view, and several copies of its name on the way to the
+ * client.
+ */
 const leaseKey = { viewBytes: 200, copies: 4 };
 
-/** A read that found no room beyond `bytes`, and has dropped what it had. */
+/** The result of a read that got no more memory than `bytes`, and has dropped what it had read. */
 class Outgrown {
   readonly bytes: number;
 
@@ -35,7 +38,9 @@ class Outgrown {
   }
 }
 
-/** Runs a store's reads as the scheduler gives them time and the account gives them memory. */
+/**
+ * Runs a store's reads when the scheduler gives them time and the memory account gives them memory.
+ */
 export class StoreReads {
   /** The reads of `readFromNow` that have not ended. */
   lateCount = 0;
@@ -60,7 +65,9 @@ export class StoreReads {
     return this.#later(steps, job, attempt);
   }
 
-  /** Reads the state of this moment, and so keeps its pin, however long the read has to wait. */
+  /**
+   * Reads the state as it is now. So it keeps its pinned view, however long the read has to wait.
+   */
   async readFromNow<T>(steps: () => ReadSteps<T>, job: Job): Promise<T> {
     const { bounds, sharing } = this.#parts;
     const state = this.#parts.state();
@@ -166,7 +173,10 @@ export class StoreReads {
     );
   }
 
-  /** Repeats `attempt` until it fits. Each one begins with more room than the last ended with. */
+  /**
+   * Repeats `attempt` until its response fits. Each attempt begins with more memory than the
+   * previous attempt ended with.
+   */
   async #untilBuilt<T>(
     job: Job,
     bytesMin: number,

@@ -89,7 +89,9 @@ export type StoreOptions = {
   readonly waitsForDisk?: () => boolean;
   /** True for the outline of a snapshot, which has its revision but not its keys. */
   readonly isLoading?: boolean;
-  /** A finding pauses the compaction, which must not delete on the word of damaged records. */
+  /**
+   * Known damage pauses the compaction, which must not delete records on the basis of damaged ones.
+   */
   readonly damage?: { readonly finding: string | undefined; onChange(run: () => void): () => void };
   readonly observer?: StoreObserver;
   /** Counters for metrics, passed in so that they survive a replacement of the store. */
@@ -97,12 +99,12 @@ export type StoreOptions = {
   readonly compactionMeter?: CompactionMeter;
 };
 
-/** Is told of the store's background work, for the log and the metrics. */
+/** Receives reports of the store's background work, for the log and the metrics. */
 export type StoreObserver = {
   hashed(seconds: number): void;
   /** Reports a compaction's hash, which is kept for comparison with other members. */
   hashKept(result: HashKvResult): void;
-  /** Reports that `mayHoldOrphans` is over, with the number of versions that were orphans. */
+  /** Reports that the sweep for orphaned versions has finished, with the number that it found. */
   swept(orphans: number): void;
 };
 
@@ -187,14 +189,19 @@ export class MvccStore {
     return this.#compactRevision;
   }
 
-  /** The oldest revision that watchers can still get: `compactRevision`, once `eventsSent`. */
+  /**
+   * The oldest revision that watchers can still get. It reaches `compactRevision` once `eventsSent`
+   * has resolved.
+   */
   get keptRevision(): number {
     return this.#keptRevision;
   }
 
   /**
-   * True until `resumeCompaction` is done, in a store that was opened in mid-compaction or was last
-   * compacted by other code. An export of it could bring deleted keys back.
+   * True if the history may hold orphans, which are old versions of keys that have been deleted. An
+   * export of such a store could bring those keys back. That is so in a store that was opened in
+   * the middle of a compaction, or was last compacted by Go etcd or an early release, until
+   * `resumeCompaction` is done.
    */
   get mayHoldOrphans(): boolean {
     return this.#mayHoldOrphans;
@@ -250,7 +257,9 @@ export class MvccStore {
     return this.#reads.read(steps, job);
   }
 
-  /** Reads the response of the entry that was just applied, while later ones are applied. */
+  /**
+   * Reads the response of the entry that was just applied, while later entries are being applied.
+   */
   readAnswer<T>(steps: () => ReadSteps<T>, job: Job): Promise<T> {
     return this.#reads.readFromNow(steps, job);
   }
@@ -347,7 +356,10 @@ export class MvccStore {
     if (quotas.length > 0) this.ahead.previousIsWanted();
   }
 
-  /** Whether the first live keys of a range, as far as `isCounted`, use this much of a quota. */
+  /**
+   * Whether the live keys at the start of a range use at least `bytes` of a quota. The count stops
+   * at the first key for which `isCounted` is false.
+   */
   holdsBytes(
     key: Uint8Array,
     rangeEnd: Uint8Array,
@@ -449,7 +461,7 @@ export class MvccStore {
     return this.#compactionHashes;
   }
 
-  // The applier's side: inside a backend transaction.
+  // The methods below are for the applier, which calls them inside a backend transaction.
 
   /** Runs `work` as one backend transaction. */
   write<T>(work: (txn: WriteTxn) => T): T {
@@ -518,14 +530,17 @@ export class MvccStore {
         this.#compactionHashes.length = 0;
       }
       if (sent !== undefined) await sent;
-      // A job that etcd would not hash does the work of those that wait behind it.
+      // A job whose hash is not needed also does the work of the jobs that wait behind it.
       const to = job.wantsHash ? job.to : this.#keptRevision;
       const from = this.#finishedRevision;
       if (job.to > from) await this.#compact({ ...job, from, to });
     });
   }
 
-  /** Ends `mayHoldOrphans`; undefined if that is not needed. Later calls share the work. */
+  /**
+   * Starts the sweep that clears `mayHoldOrphans`, or returns undefined if no sweep is needed.
+   * Later calls share the same sweep.
+   */
   resumeCompaction(): Promise<void> | undefined {
     if (!this.#mayHoldOrphans || this.isLoading) return undefined;
     const to = this.#openedCompactRevision;
@@ -600,7 +615,8 @@ export class MvccStore {
     };
     const end = await runCompaction(context, job).catch(async (error: unknown) => {
       if (!(error instanceof DamageError) || this.#options.damage === undefined) throw error;
-      // It goes on as after a restart, once the finding is cleared. A walk may have yet to make it.
+      // Start again with a sweep, as after a restart, which runs once the damage is cleared. The
+      // wait gives a walk of the store time to report that damage first.
       await clock?.after(damageRetryMs, this.#stopping.signal).catch(() => {});
       this.#spans = [];
       if (!this.#stopped) await this.#compact({ from: job.to, to: job.to, wantsHash: false });

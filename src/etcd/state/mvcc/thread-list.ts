@@ -23,13 +23,16 @@ type ListRequest = {
   readonly query: ScanQuery;
   readonly keysMax: number;
   readonly bytesMax: number;
-  /** Lent buffers to fill. */
+  /** Pooled buffers that are lent to the thread to fill. */
   readonly buffers: readonly ArrayBuffer[];
 };
 
 type ListReply = {
   readonly part: ScanPart;
-  /** The chunks that end a loan. */
+  /**
+   * For each pooled buffer that was used, the last chunk in it. Sending that chunk frees the
+   * buffer.
+   */
   readonly lent: readonly Uint8Array[];
   readonly unused: readonly ArrayBuffer[];
 };
@@ -75,7 +78,7 @@ type ThreadListParts = {
   readonly threads: Threads;
   readonly pin: PinnedRead;
   readonly bounds: ReadBounds;
-  /** The store's, and not the pin's. */
+  /** Returns the store's current compacted revision, and not that of the pinned view. */
   readonly compactRevision: () => number;
   /** False while other long responses are read or sent. */
   readonly isAlone: () => boolean;
@@ -84,8 +87,9 @@ type ThreadListParts = {
 /**
  * Offloads the cache misses of one long read to a worker thread.
  *
- * A thread cannot see pending writes, so it reads a later commit than the pin. That has the same
- * versions at every revision of the pin, except those that a compaction has passed meanwhile.
+ * A thread cannot see pending writes, so it reads a later commit than the pinned view. That commit
+ * has the same versions at every revision of the view, except at revisions that have been compacted
+ * meanwhile.
  */
 export class ThreadList {
   readonly #parts: ThreadListParts;

@@ -7,7 +7,9 @@ import type { KeyIndex } from './key-index.ts';
 import { keyRange } from './read-point.ts';
 import { historyKey, type Revision } from './revision.ts';
 
-/** Is told the sizes of stored KeyValues: each key's live version first, then its older ones. */
+/**
+ * Receives the sizes of stored KeyValues: each key's live version first, then its older versions.
+ */
 export interface VersionVisitor {
   keyBegins?(key: Uint8Array): void;
   live(bytes: number): void;
@@ -30,7 +32,7 @@ const scratchPlace = new ValueRef({ isOfScan: true });
  */
 export class VersionScan {
   isComplete = false;
-  /** The keys whose turn has not come, as in a Range. */
+  /** The range of keys that have not been measured yet, in the notation of a Range request. */
   key: Uint8Array;
   readonly rangeEnd: Uint8Array;
   readonly #visitor: VersionVisitor;
@@ -70,7 +72,10 @@ export class VersionScan {
     return true;
   }
 
-  /** Returns the version before. What a compaction has yet to delete does not count. */
+  /**
+   * Measures one version, and returns the version before it. Versions that a compaction has yet to
+   * delete are not counted.
+   */
   #measure(txn: ReadTxn, { main, sub }: Revision, compactRevision: number): Revision | undefined {
     if (!txn.find('history', historyKey(main, sub), scratchPlace)) return undefined;
     const record = scratchPlace.view();

@@ -39,7 +39,9 @@ export function versionAt(
   }
 }
 
-/** Only a store without checksums gets here. Any other reports the record as damaged. */
+/**
+ * Only a store without checksums gets here. A store with checksums reports the record as damaged.
+ */
 export function missingVersion(main: number, sub: number): Error {
   const error = broken(`revision ${main}.${sub} is not in the history`);
   return Object.assign(error, { exitReason: 'DamagedData' } satisfies HasExitReason);

@@ -2,8 +2,8 @@ import type { Budget, Steps } from '../../../base/steps.ts';
 import type { Entry } from '../../storage/backend/backend.ts';
 
 /**
- * Visits records in slices, each of which opens them anew. Returns false if `visit` has ended the
- * walk by returning false.
+ * Visits records in slices, and opens the range again for each slice. Returns false if `visit` has
+ * ended the walk by returning false.
  */
 export function* walk(
   budget: Budget,

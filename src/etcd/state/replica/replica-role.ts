@@ -7,14 +7,18 @@ import {
 import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 
 /**
- * The record's key in the bucket `meta`. A snapshot for a member has it, and any other export
- * leaves it out, so that a backup of a replica is that of an ordinary cluster.
+ * The key of the replica's record in the bucket `meta`. A snapshot for another member includes the
+ * record. Any other export leaves it out, so that a backup of a replica is the backup of an
+ * ordinary cluster.
  */
 export const replicaKey = utf8Bytes('etcdTsReplica');
 
 /** Whether this cluster is a replica, and of what. It changes only through the applier. */
 export class ReplicaRole {
-  /** Followers wait until this monotonic time. A restart forgets it, and a promotion tries again. */
+  /**
+   * During a promotion, the replica's followers are held off until this monotonic time. A restart
+   * forgets the hold, and the promotion then tries again.
+   */
   heldUntilMs = 0;
   #record: ReplicaRecord | undefined;
   #isActive = false;
@@ -38,7 +42,10 @@ export class ReplicaRole {
     return this.#isActive;
   }
 
-  /** The record with `reportClockMs`, for all that judges the lag. */
+  /**
+   * Returns the record with `reportClockMs`, which estimates what the clock of the last report
+   * shows now. Everything that judges the lag uses it.
+   */
   recordAt(monotonicMs: number): ReplicaRecord | undefined {
     const record = this.#record;
     if (record === undefined) return undefined;

@@ -142,7 +142,7 @@ export class CatchUp {
     for (const watcher of sharers) this.#deliver(watcher, end);
   }
 
-  /** A watcher cannot pass a damaged revision, whichever key that may have changed. */
+  /** A watcher cannot skip a damaged revision, because that revision may have changed any key. */
   #read(store: WatchStore, head: Watcher, limit: number) {
     const { bytesTarget, changesMax } = this.#limits;
     const count = Math.min(limit, this.#readLimit());
@@ -161,7 +161,10 @@ export class CatchUp {
     return Math.max(1, Math.min(changesMax, fitting));
   }
 
-  /** Adds watchers to this step's, without those whose history is gone or whose stream is full. */
+  /**
+   * Adds watchers to those of this step, except watchers whose history is compacted or whose stream
+   * is full.
+   */
   #takeTurn(watchers: Iterable<Watcher>, store: WatchStore, turn: Set<Watcher>): void {
     const { compactRevision, keptRevision } = store;
     let left = this.#limits.watchersMax - turn.size;

@@ -28,8 +28,8 @@ export class CompactionHold {
   }
 
   /**
-   * Resolves when no event up to `revision` is owed, or `signal` aborts. It first looks after the
-   * current batch of entries has been published.
+   * Resolves when the active watchers have got all events up to `revision`, or `signal` aborts. The
+   * first check runs after the current batch of entries has been published.
    */
   sent(revision: number, signal: AbortSignal): Promise<void> {
     const untilMs = this.#parts.clock.monotonicMs() + owedMsMax;

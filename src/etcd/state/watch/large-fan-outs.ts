@@ -6,7 +6,7 @@ type FanOutsParts = {
   readonly scheduler: Scheduler;
   /** The watchers that one slice passes on. */
   readonly sliceSize: number;
-  /** True during a long entry: catch-up could only give the watchers back. */
+  /** True during a long entry. Catch-up could then do nothing but hand the watchers back. */
   readonly isPaused: () => boolean;
   /** Takes a watcher that has got every event before `revision`. */
   readonly behind: (watcher: Watcher, revision: number) => void;
@@ -14,15 +14,16 @@ type FanOutsParts = {
 
 type FanOut = {
   readonly watchers: Set<Watcher>;
-  /** A new iterator would step over all the deleted ones first. */
+  /** The iterator is kept, because a new one would first step over all the deleted watchers. */
   readonly rest: Iterator<Watcher, undefined>;
   readonly revision: number;
 };
 
 /**
- * A large fan-out is the watchers of one key or range, if they are too many to be visited in one
- * turn. A change detaches the whole set from the synced watchers, and it moves to catch-up in
- * slices. Until then its watchers keep the state `synced`, so `has` must be asked too.
+ * A large fan-out is the set of watchers of one key or range, if there are too many to visit in one
+ * turn. A change detaches the whole set from the synced watchers, and the set then moves to
+ * catch-up in slices. Until a watcher has moved, its state is still `synced`, so callers must also
+ * check `has`.
  */
 export class LargeFanOuts {
   readonly #parts: FanOutsParts;

@@ -2,8 +2,9 @@ import { everyKey, type KeyRanges, noKeys } from '../auth/key-ranges.ts';
 import type { Watcher } from './watcher.ts';
 
 /**
- * A permission that moves to another role is missing between two requests, so a watcher waits this
- * long for it. It gets no event meanwhile, and a user that has the permission may read the history.
+ * When a permission moves to another role, it is missing between two requests. So a watcher waits
+ * this long for its permission before it is canceled. It gets no events meanwhile. Sending them
+ * afterwards is safe, because a user who has the permission may read the history anyway.
  */
 const WITHHELD_MS = 3_000;
 const CHECK_MS = 500;
@@ -21,9 +22,12 @@ interface RightsHub {
 export class WatchRights {
   readonly #hub: RightsHub;
   readonly #cancel: (watcher: Watcher) => void;
-  /** Has the keys of every watcher that gets events, so most changes of rights visit no watcher. */
+  /**
+   * Covers the keys of every watcher that gets events, so that most changes of permissions need not
+   * visit any watcher.
+   */
   #checked = noKeys;
-  /** With the time at which each is canceled. */
+  /** The watchers whose events are withheld, each with the time at which it will be canceled. */
   readonly #withheld = new Map<Watcher, number>();
   #stop: (() => void) | undefined;
 

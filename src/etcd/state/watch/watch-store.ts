@@ -24,7 +24,10 @@ export interface WatchStore {
   /** The history can be read from here on. It follows `compactRevision` after `eventsSent`. */
   readonly keptRevision: number;
   eventsSent?: ((revision: number, signal: AbortSignal) => Promise<void>) | undefined;
-  /** True while the history cannot be read; `WatchHub.restored` then brings one that can. */
+  /**
+   * True while the history cannot be read. `WatchHub.restored` later brings a store that can be
+   * read.
+   */
   readonly isLoading?: boolean;
   /**
    * Changes from revision `from` on, oldest first and whole revisions only; about `limit` of them,

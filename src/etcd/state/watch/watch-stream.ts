@@ -88,14 +88,17 @@ export class WatchStream {
   readonly #rights: WatchRights;
   #nextId = 0n;
   #isFull = false;
-  /** Set while the sink is full, as opposed to the member's memory. */
+  /** Set while the sink is full, but not while the stream only waits for the member's memory. */
   #unreadSinceMs: number | undefined;
   #unreadReplies = 0;
   #isClosed = false;
   /** Set once the stream has had to wait for memory. */
   #job: Job | undefined;
   #stopProgress: (() => void) | undefined;
-  /** The client that its watchers are counted for, which stays when a token expires. */
+  /**
+   * The client that the memory of the stream's watchers is charged to. It stays the same when a
+   * token expires.
+   */
   #owner: Client | undefined;
 
   constructor(hub: StreamHub, sink: WatchSink, limits: WatchStreamLimits) {
@@ -133,7 +136,8 @@ export class WatchStream {
   create(request: WatchCreate, refusal?: string): void {
     if (this.#isClosed) return;
     if (request.startRevision < 0) return this.#refuse(new EtcdError('Compacted').message);
-    // A proxy would drop the refusal. The watcher gets no event, and `cancelProxied` ends it.
+    // grpc-proxy would drop a refusal. So the watcher is created, gets no events, and is then ended
+    // by `cancelProxied`.
     const isDoomed = mayBeProxied(request) && this.#sink.isCutOff?.() === true;
     if (refusal !== undefined && !isDoomed) return this.#refuse(refusal);
     const target = watchTarget(request.key, request.rangeEnd);
@@ -166,8 +170,8 @@ export class WatchStream {
   }
 
   /**
-   * Withholds events that the user may not read. A stream that is older than authentication could
-   * get no token, so its client is sent to a new one instead.
+   * Withholds events that the user may not read. A stream that was opened before authentication was
+   * enabled has no token, so it is ended instead, and its client opens a new stream.
    */
   followRights(isJustEnabled: boolean): void {
     const readable = this.#sink.readable?.();
@@ -238,8 +242,9 @@ export class WatchStream {
 
   /**
    * Ends the watches of clients behind etcd's grpc-proxy once this stream's login has ended. The
-   * proxy serves all from one stream with the token of the first, and passes on no ending but a
-   * compaction. Returns false if no watcher may be a proxy's.
+   * proxy serves all of its clients from one stream, with the first client's token, and passes on
+   * no cancellation except that for a compaction. Returns false if no watcher may belong to a
+   * proxy.
    */
   cancelProxied(reason: LoginEnd): boolean {
     const proxied = [...this.#watchers.values()].filter(({ options }) => mayBeProxied(options));
@@ -248,8 +253,9 @@ export class WatchStream {
   }
 
   /**
-   * The reply looks like a compaction too, because Python's etcd3 and etcd3gw ignore any other and
-   * would wait for ever. Its revision is the first one not sent, so resuming there loses nothing.
+   * The reply also looks like a compaction, because Python's etcd3 and etcd3gw ignore any other
+   * cancellation and would wait forever. Its compact revision is the first revision that was not
+   * sent, so a client that resumes there loses nothing.
    */
   #cancelDenied(watcher: Watcher, reason: LoginEnd | 'watch-denied'): void {
     const { id: watchId, nextRevision } = watcher;

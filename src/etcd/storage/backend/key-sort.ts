@@ -32,7 +32,7 @@ export function sortByKey(ids: number[], keys: NumberedKeys): void {
     else sortByCounting(halves.subarray(2 * from, 2 * to));
     for (let start = from; start < to; ) {
       const end = takeTies(ids, start, to, halves);
-      // Keys that tie to their ends differ only in the number of their last zero bytes.
+      // Keys that are still tied at their ends differ only in their number of trailing zero bytes.
       if (end - start <= comparedMax || isOver) sortFew(ids, start, end, keys);
       else groups.push({ from: start, to: end, depth: group.depth + wordBytes });
       start = end;

@@ -32,7 +32,8 @@ export function attachedKeys(
   const start = entryKey(lease, startOf(from));
   for (const [place, value] of txn.range('lease_keys', start, afterLease(lease))) {
     const key = value.length > 0 ? value : place.subarray(idBytes);
-    // Long keys with one start are stored in the order of their digests, so all of them are read.
+    // Long keys with the same start are stored in the order of their digests, so all of them must
+    // be read.
     const last = keys.length >= limit ? keys.at(-1) : undefined;
     if (last !== undefined && !equalBytes(startOf(key), startOf(last))) break;
     if (compareBytes(key, from) >= 0) keys.push(key);

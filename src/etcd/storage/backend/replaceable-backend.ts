@@ -27,7 +27,7 @@ import { WriteJournal } from './write-journal.ts';
 
 /** A backend that has its own folder and can make a compact copy of itself. */
 export interface FileBackend extends Backend {
-  /** False if an earlier release has written the file. A copy has them. */
+  /** False if an earlier release has written the file. A copy of the file gets checksums. */
   readonly hasChecksums?: boolean | undefined;
   /** Checks the pages, checksums and sums of the latest commit. Reads and writes go on meanwhile. */
   walk?(options: WalkOptions): Promise<void>;
@@ -41,7 +41,7 @@ export interface FileBackend extends Backend {
 }
 
 export type WalkOptions = {
-  /** Limits the walk to these tables. The sums need `checksums` among them. */
+  /** Limits the walk to these tables. To check the sums, the list must include `checksums`. */
   readonly only?: readonly Bucket[] | undefined;
   /** Is awaited between steps, and may throw. It must throw once the store is closing. */
   readonly pause: () => Promise<void>;
@@ -67,7 +67,10 @@ type Opened = {
   slack?: Slack;
   fence?: Fence | undefined;
 };
-/** The last estimate, and the share of the pages in use that it was then. */
+/**
+ * The last estimate of the unused room in half-empty pages, and its share of the pages that were in
+ * use at that time.
+ */
 type Slack = { readonly bytes: number; readonly share: number };
 
 /** A copy gives up once other writes have left only this much of `defragmentSpareBytes`. */
@@ -243,7 +246,8 @@ export class ReplaceableBackend implements Backend {
   sizeInUseBytes(): number {
     const { backend, slack } = this.#live;
     const bytes = backend.sizeInUseBytes();
-    // Pages added since the estimate are full, and those that went took their slack along.
+    // Pages that were added since the estimate are full, and pages that were freed took their share
+    // of the slack with them.
     return slack ? bytes - Math.min(slack.bytes, Math.floor(slack.share * bytes)) : bytes;
   }
 
@@ -319,8 +323,8 @@ export class ReplaceableBackend implements Backend {
       });
       const copy = await this.#options.open(filling);
       await this.#following(copy, async () => {
-        // The copy may have caught the store between the parts of a commit. The journal has the
-        // rest.
+        // The copy may have been made between the parts of a commit, and then has the mark of a
+        // partial commit. The journal supplies the missing changes.
         copy.write((txn) => txn.delete('local', partialKey));
         await this.#catchUp(copy, journal);
         // Sync most of the copy now, while it blocks nothing.

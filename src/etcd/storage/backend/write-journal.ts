@@ -96,8 +96,9 @@ export class WriteJournal {
   }
 
   /**
-   * Copies keys as `live` has them now, until `room` is used up; false when nothing is left.
-   * `isOld` says that only the copy has checksums.
+   * Copies keys with their current values in `live`, until `room` is used up. Returns false when
+   * nothing is left. `isOld` means that `live` is from an earlier release, so only the copy has
+   * checksums.
    */
   copySome(live: ReadTxn, copy: WriteTxn, room: Amount, isOld = false): boolean {
     const isUsedUp = (): boolean => room.keys <= 0 || room.bytes <= 0;

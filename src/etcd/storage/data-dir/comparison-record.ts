@@ -7,7 +7,7 @@ import type { DataDir } from './data-dir.ts';
 export type ComparisonRecord = {
   /** When all stores were last equal, by the wall clock; 0 if that is not known. */
   readonly equalAtMs: number;
-  /** The members that have differed twice, and not been equal since. */
+  /** The members that have differed in two comparisons, and have not been equal since. */
   readonly differing: readonly bigint[];
 };
 

@@ -6,12 +6,14 @@ import { type DataDir, indexOfState } from './data-dir.ts';
 const fileName = 'compared-state';
 
 /**
- * Tells whether the store is a copy: it came from a leader's snapshot, a restore or a conversion,
- * and no comparison has found all voters equal since. A copy has the damage of its source.
+ * Tells whether the store is a copy. It is a copy if it came from a leader's snapshot, a restore or
+ * a conversion, and no comparison has found all voters equal since then. A copy shares any damage
+ * of its source.
  *
- * A state's folder has the log index that it was made from, which is 0 if the member has applied
- * every entry itself. The file has the index of the state that was found equal. So a snapshot
- * writes no mark that a crash could lose, and one that an earlier release has loaded counts too.
+ * A state's folder is named after the log index that the state was made from, which is 0 if the
+ * member has applied every entry itself. The file `compared-state` holds the index of the state
+ * that was found equal. So loading a snapshot need not write a mark that a crash could lose, and a
+ * snapshot that an earlier release has loaded counts as a copy too.
  */
 export class CopiedStore {
   readonly #folder: string;
@@ -33,7 +35,7 @@ export class CopiedStore {
     this.#statePath = statePath;
   }
 
-  /** The log index of the copy; undefined if the store is none. */
+  /** The log index at which the store was copied, or undefined if the store is not a copy. */
   get index(): number | undefined {
     const index = indexOfState(this.#statePath());
     return index === 0 || index === this.#equalIndex ? undefined : index;
@@ -43,7 +45,7 @@ export class CopiedStore {
     return this.index !== undefined;
   }
 
-  /** `index` is the one from before the comparison, because a snapshot may arrive meanwhile. */
+  /** Pass the `index` from before the comparison, because a snapshot may have arrived meanwhile. */
   async foundEqual(index: number): Promise<void> {
     this.#equalIndex = index;
     await replaceFile(this.#disk, this.#folder, fileName, utf8Bytes(`${index}\n`));

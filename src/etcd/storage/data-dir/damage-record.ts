@@ -7,9 +7,12 @@ import type { DataDir } from './data-dir.ts';
 
 export type DamageRecord = {
   readonly finding: string | undefined;
-  /** Where a commit has changed a damaged page of the index. No walk can tell that afterwards. */
+  /**
+   * The places where a commit has changed a damaged page of the index. No walk can detect that
+   * afterwards.
+   */
   readonly indexHoles: readonly Hole[];
-  /** How many processes in a row have ended without a stop, and before their first walk did. */
+  /** How many processes in a row have died before their first walk had finished. */
   readonly unfinishedWalks: number;
 };
 

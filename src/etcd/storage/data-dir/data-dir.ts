@@ -67,8 +67,9 @@ export class DataDir {
   }
 
   /**
-   * A first start may have made any of the folders above, and a power loss would take all data with
-   * one of them. A folder that cannot be synced, as one of another user, was not made by a member.
+   * A first start may have created any of the parent folders, and losing one of them in a power
+   * loss would lose all data. A folder that cannot be synced, for example one of another user, was
+   * not created by a member.
    */
   async #syncAncestors(disk: Disk): Promise<void> {
     await disk.makeDir(dirname(this.wal));

@@ -1,10 +1,10 @@
 /**
  * Go etcd can read our log but not our state, so it would serve incomplete data and accept writes.
- * Before it opens any data, it tests `member/snap` by writing the file `.touch`, and ends if that
- * fails. A folder of that name therefore keeps it out, and survives any copy of the directory.
+ * Before it opens any data, it tests `member/snap` by writing the file `.touch`, and exits if that
+ * fails. A folder of that name therefore keeps Go etcd out, and survives any copy of the directory.
  *
- * `member/snap/db` does not exist, so every way of backing up that one file fails. Releases up to
- * 0.8 put a placeholder there at each start.
+ * `member/snap/db` does not exist, so a tool that backs up only that file fails instead of saving
+ * useless data. Releases up to 0.8 put a placeholder there at each start.
  */
 import { join } from 'node:path';
 import { equalBytes, utf8Bytes } from '../../../base/bytes.ts';
@@ -15,7 +15,7 @@ const barrierName = '.touch';
 const noticeName = 'README';
 const placeholderStart = 'This is no database of etcd: ';
 
-/** The notice also keeps the folder in copies that leave out empty ones. */
+/** The notice also makes the folder survive a copy that leaves out empty folders. */
 function noticeFor({ root }: DataDir): string {
   return `This folder stops etcd from starting: the data of this member belongs to etcd-ts (member/state).
 To start etcd with it: etcd-ts db export ${root} FILE
@@ -42,7 +42,10 @@ export async function isPlaceholderDatabase(disk: Disk, path: string): Promise<b
   }
 }
 
-/** A placeholder goes only once the barrier is durable, so a crash leaves at least one of them. */
+/**
+ * A placeholder is removed only once the barrier is durable, so a crash leaves at least one of
+ * them.
+ */
 export async function keepEtcdOut(disk: Disk, dir: DataDir): Promise<void> {
   const barrier = join(dir.snap, barrierName);
   const hasPlaceholder =
@@ -55,7 +58,8 @@ export async function keepEtcdOut(disk: Disk, dir: DataDir): Promise<void> {
     await disk.syncDir(dir.snap);
     await replaceFile(disk, barrier, noticeName, utf8Bytes(noticeFor(dir)));
   } catch (error) {
-    // The start must go on, because it frees the room of unfinished files. The next one migrates.
+    // The start must go on, because it frees the space of unfinished files. The next start replaces
+    // the placeholder by the barrier.
     if (hasPlaceholder && (error as NodeJS.ErrnoException).code === 'ENOSPC') return;
     throw error;
   }

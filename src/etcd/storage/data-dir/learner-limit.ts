@@ -1,6 +1,7 @@
 /**
- * Whether a logged learner is accepted depends on `--max-learners`, which the log does not hold. A
- * member records a limit other than the default, so that `db` replays its log to the same members.
+ * Whether an entry that adds a learner is accepted depends on `--max-learners`, which is not in the
+ * log. So a member records a limit other than the default, and `etcd-ts db` then replays the log to
+ * the same members.
  */
 import { join } from 'node:path';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';

@@ -1,7 +1,7 @@
 /**
  * Records how a member's data was created. A cluster that is restored, forced or started empty
- * keeps its ids and may use its revisions again, so only this tells a backup that another history
- * has begun.
+ * keeps its ids and may use its revisions again. Only this record tells a backup that another
+ * history has begun.
  */
 import { join } from 'node:path';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
@@ -35,15 +35,16 @@ export type OriginOptions = {
   readonly disk: Disk;
   readonly isJoining: boolean;
   readonly isForced: boolean;
-  /** That of the store, before the log is replayed. */
+  /** The store's revision before the log is replayed. */
   readonly revision: number;
   readonly random: Random;
   readonly log: Log;
 };
 
 /**
- * Call it before the log is created or forced, so that no crash leaves new data with the old id. A
- * member on a full disk starts without an id, and backups judge it as they judge Go etcd.
+ * Call it before the log is created or a new cluster is forced, so that no crash leaves new data
+ * with the old id. A member on a full disk starts without an id, and backups then treat it like Go
+ * etcd.
  */
 export async function openOrigin(options: OriginOptions): Promise<Origin> {
   const { dir, disk, isJoining, isForced, revision, random, log } = options;
@@ -70,7 +71,10 @@ function drawId(random: Random): string {
   return word() + word();
 }
 
-/** After a forced promotion or a raised revision, backups must see what they see after a recovery. */
+/**
+ * Returns the origin after a forced promotion or a raised revision. Backups must see a new history
+ * then, as they do after a forced new cluster.
+ */
 export function bumpedOrigin(
   before: Origin,
   { revision, bumpedRevision }: Pick<Origin, 'revision' | 'bumpedRevision'>,

@@ -1,4 +1,4 @@
-/** How work on a stopped member's files is refused, by `etcd-ts db` and by a conversion. */
+/** The errors by which `etcd-ts db` and a conversion refuse to work on a stopped member's files. */
 
 /** etcdutl's exit codes, and one of ours: `check` found damage. */
 export const ExitCode = { failed: 1, damaged: 2, badFormat: 4, badArguments: 128 } as const;

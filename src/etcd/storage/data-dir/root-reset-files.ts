@@ -1,13 +1,14 @@
 /**
- * The files by which `etcd-ts db reset-root` asks a running member for a new root password. Whoever
- * can write them could replace the whole store, so no other proof is needed. They are not a socket,
- * because its path may be too long, and tools that copy a data directory stumble over one.
+ * The files by which `etcd-ts db reset-root` asks a running member for a new root password. Anyone
+ * who can write them could replace the whole store, so no other proof is needed. A Unix socket is
+ * not used, because its path could be too long, and tools that copy a data directory fail on a
+ * socket.
  */
 import { lchown, lstat, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 type Messages = {
-  /** It expires, so that a copy of the directory cannot repeat it later. */
+  /** A request expires, so that a copy of the directory cannot repeat it later. */
   readonly request: { readonly hashedPassword: string; readonly expiresMs: number };
   /** The hash has a random salt, and so identifies the request. */
   readonly answer: { readonly hashedPassword: string; readonly error?: string | undefined };

@@ -32,7 +32,8 @@ export async function* withTrailer(chunks: Chunks): AsyncGenerator<Uint8Array> {
 
 /**
  * Writes chunks to a file that gets its name only once it is complete and durable. A crash leaves
- * at most `<path>.part`. `syncing` is called before the last sync, and its result after it.
+ * at most `<path>.part`. `syncing` is called before the last sync, and the function that it returns
+ * is called after that sync.
  */
 export async function writeChunks(
   disk: Disk,
@@ -70,7 +71,7 @@ export async function writeChunks(
   return writer.bytes;
 }
 
-/** Collects chunks in one buffer while the disk takes the other. Each call is awaited. */
+/** Collects chunks in one buffer while the other buffer is being written. Await each call. */
 class BatchWriter {
   bytes = 0;
   readonly #writes: SyncBehind;

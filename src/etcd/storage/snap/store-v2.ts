@@ -1,9 +1,9 @@
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 
 /**
- * The body of a raft snapshot: etcd's former key space, of which only the membership is left. Go
- * members of 3.6 and older rebuild their member list from it, so `Snapshot.data` of a message to
- * them and of `.snap` files must be this JSON. Of etcd 3.5 it is the only true list.
+ * The body of a raft snapshot: etcd's v2 store, of which only the membership is still in use. Go
+ * members of 3.6 and older rebuild their member list from it. So `Snapshot.data` must be this JSON,
+ * both in a message to them and in `.snap` files. In etcd 3.5 it is the only correct member list.
  */
 export type StoreV2Member = {
   readonly id: bigint;

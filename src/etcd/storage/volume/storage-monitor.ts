@@ -33,7 +33,7 @@ const probeName = 'disk-probe.tmp';
  * member from starting or serving.
  */
 export class StorageMonitor {
-  /** True if the kernel may have the fault by which a synced file loses its new size. */
+  /** True if the kernel may have the ext4 bug by which a synced file loses its new size. */
   readonly mayLoseFileSize: boolean;
   readonly #options: StorageMonitorOptions;
   readonly #syncs = new SyncTimes(limits.slowDisk);

@@ -7,17 +7,25 @@ import type { VolumeSpace } from '../file-system/volume-space.ts';
 
 const mib = 1024 * 1024;
 const sqliteFull = 13;
-/** The reserve takes the writes that are under way, the log's next segment, and later deletions. */
+/**
+ * The reserve is the free space for the writes in flight, the WAL's next segment, and later
+ * deletions.
+ */
 const reserve = { bytesMin: 64 * mib, storeShare: 1 / 32, volumeShareMax: 1 / 3 };
-/** A volume with fewer reserves free is nearly full. The margin lets it grow before any alarm. */
+/**
+ * A volume counts as nearly full if its free space is less than this multiple of the reserve. The
+ * margin leaves time to enlarge the volume before any alarm.
+ */
 const reservesMin = 1.5;
-/** The next look comes before writes at this rate could reach the reserve. */
+/** The next check of the free space comes before writes at this rate could reach the reserve. */
 const look = { bytesPerMs: 0.5 * mib, msMin: 25, msMax: 1_000 };
-/** A proposal goes into the log, and into pages of which it may fill only half. */
+/** A proposal is written to the WAL, and to pages of the store that it may fill only by half. */
 const bytesPerProposedByte = 3;
-/** A store that takes less of its volume is not what has filled it. */
+/** If the store is less than this share of the volume's used space, other files have filled it. */
 const causeShareMin = 1 / 8;
-/** What a defragmentation must give back if nobody has asked for it, and the rest after one. */
+/**
+ * An automatic defragmentation must free at least this much, and the next one waits for `restMs`.
+ */
 const reclaim = { bytesMin: 64 * mib, shareMin: 1 / 4, restMs: 60_000 };
 
 /** The member as the guard sees it. */
@@ -35,14 +43,17 @@ export interface GuardedMember {
   proposedBytes(): number;
   /** True if this member has raised NOSPACE. */
   hasAlarm(): boolean;
-  /** False for a learner, and while a leader's snapshot takes room that it will give back. */
+  /** False for a learner, and while a leader's snapshot takes space that will be freed again. */
   mayRaiseAlarm(): Promise<boolean>;
   /** True if the voters that this member reaches are a quorum without it. */
   isDispensable(): boolean;
   raiseAlarm(): Promise<unknown>;
   releaseLog(): Promise<void>;
   defragment(): Promise<void>;
-  /** Lets go of the store that a defragmentation has replaced. True while a second store remains. */
+  /**
+   * Releases the store that a defragmentation has replaced. Returns true while a second store still
+   * takes space.
+   */
   releaseCopy(): boolean;
 }
 
@@ -84,7 +95,10 @@ export class VolumeGuard {
     this.#log = log;
   }
 
-  /** Resolves after the first look, so that the log's replay finds what room can be made. */
+  /**
+   * Resolves after the first check, so that whatever space can be freed is free before the log is
+   * replayed.
+   */
   async start(): Promise<void> {
     void this.#watch(await this.#tryLook());
   }
@@ -145,7 +159,8 @@ export class VolumeGuard {
     const lacksSegment =
       rooms.log.freeBytes < 2 * limits.walSegmentBytes && rooms.log.totalBytes > 0;
     if (lacksSegment || isBelow(rooms.store, 1) || isBelow(rooms.log, 1)) {
-      // A copy that is gone by now is not in the next measurement.
+      // Ask before measuring again, so that the measurement cannot include a copy that is already
+      // gone.
       hasCopy = isBelow(rooms.store, 1) && member.releaseCopy();
       await member.releaseLog();
       rooms = await roomsOf(member, fileBytes);
@@ -165,7 +180,8 @@ export class VolumeGuard {
     this.#isRefusing = isShort && isNeeded() && (await member.mayRaiseAlarm());
     this.#proposedBytesMax = proposedBytesMax(rooms.store);
     this.#tell(room, isShort);
-    // An alarm outlasts the shortage, so an idle cluster gets none.
+    // An alarm stays raised after the shortage is over, so it is raised only if clients are
+    // writing.
     if (this.#isRefusing && revision !== last.revision) void this.#raiseAlarm();
     if (fileBytes > last.fileBytes) void this.#reclaim(rooms.store, fileBytes);
     return room;
@@ -188,7 +204,7 @@ export class VolumeGuard {
     this.#isRaising = false;
   }
 
-  /** Defragments a file that has outgrown the quota, or soon could not be copied any more. */
+  /** Defragments a file that has outgrown the quota, or that will soon be too large to copy. */
   async #reclaim({ freeBytes }: Room, fileBytes: number): Promise<void> {
     const member = this.#member;
     const copyBytes = (inUseBytes: number): number => inUseBytes + limits.defragmentSpareBytes;
@@ -240,7 +256,9 @@ function isBelow({ freeBytes, reserveBytes }: Room, share: number): boolean {
   return freeBytes < share * reserveBytes;
 }
 
-/** Proposals that are under way are applied before any alarm, so they must fit. */
+/**
+ * Proposals in flight are applied before any alarm can stop them, so they must fit on the volume.
+ */
 function proposedBytesMax({ freeBytes, totalBytes, reserveBytes }: Room): number {
   // Some file systems report no size at all.
   if (totalBytes === 0) return Number.POSITIVE_INFINITY;
@@ -278,15 +296,18 @@ export async function withSpaceAdvice(
   return error;
 }
 
-/** The most that a volume has left if it has caused this error; undefined if it cannot have. */
+/**
+ * If a full volume can cause this error, returns the most free space that such a volume could show
+ * afterwards. Otherwise returns undefined.
+ */
 function freeBytesAfter(error: unknown): number | undefined {
   for (let at = error; at instanceof Error; at = at.cause) {
     const { code, errcode } = at as { code?: unknown; errcode?: unknown };
-    // An unfinished file is removed again.
+    // The unfinished file has been removed again, so some space is free by now.
     if (code === 'ENOSPC' || code === constants.errno.ENOSPC) return 2 * limits.walSegmentBytes;
-    // lmdb's errors are numbers, and a short write is one of I/O.
+    // lmdb's error codes are numbers, and it reports a short write as an I/O error.
     if (code === constants.errno.EIO) return mib;
-    // The folder's lock is a file of SQLite.
+    // The data directory's lock is an SQLite file.
     if (errcode === sqliteFull) return mib;
   }
   return undefined;

@@ -45,7 +45,7 @@ export class BulkLoadIndex implements NumberedKeys {
     this.#place = { key, keyStart: 0, keyLength: 0, value, valueStart: 0, valueLength: 0 };
   }
 
-  /** Includes the 24 bytes a key that sorting will take. */
+  /** Includes the 24 bytes per key that sorting will take. */
   get bytes(): number {
     return this.#used + this.#slots.byteLength + 24 * this.#count;
   }

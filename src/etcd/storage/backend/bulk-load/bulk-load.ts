@@ -7,7 +7,10 @@ import { NewStore } from './new-store.ts';
 import { type NewTree, SealedTrees } from './sealed-trees.ts';
 import { type AddEntry, SortedRuns } from './sorted-runs.ts';
 
-/** The event loop gets a turn after this many entries. Most have under 100 bytes, and none 5 KiB. */
+/**
+ * The event loop gets a turn after this many entries. Most are under 100 bytes, and all under 5
+ * KiB.
+ */
 const stepEntries = 4_096;
 const heldBuckets = buckets.filter((bucket) => bucket !== 'history' && bucket !== 'checksums');
 
@@ -44,7 +47,7 @@ export class BulkLoad implements PointTxn {
     return this.index.bytes + this.#held.bytes;
   }
 
-  /** This, `put` and `delete` are for the other buckets. */
+  /** `get`, `put` and `delete` are for all buckets but the history and the index. */
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     const id = this.#held.find(bucket, key, hashKey(bucket, key));
     return id < 0 ? this.spilled(bucket, key, 0, key.length) : this.#held.valueOf(id);

@@ -1,6 +1,6 @@
 /**
- * A Bloom filter of two bytes a key, which tells about 99 of 100 absent keys from those that were
- * added. It takes the keys' hashes. A key's bits share one word, so a test costs one cache miss.
+ * A Bloom filter with two bytes per key, which recognizes about 99 of 100 absent keys. It takes the
+ * keys' hashes. A key's bits share one word, so a test costs one cache miss.
  */
 export class KeyFilter {
   readonly #words: Int32Array;
@@ -20,7 +20,7 @@ export class KeyFilter {
   }
 }
 
-/** A shift takes only the lowest five bits of its count. */
+/** A shift uses only the lowest five bits of its count, so the counts need no mask. */
 function bitsOf(hash: number): number {
   const mixed = Math.imul(hash, 0x9e3779b1);
   return (

@@ -49,7 +49,7 @@ export class NewStore {
     this.#pages = new NewPages(this.#meta.lastPage + 1, this.#meta.transaction);
   }
 
-  /** The tree becomes the bucket's through `setRoot`. */
+  /** Begins a tree for the bucket. Pass its root to `setRoot` when it is finished. */
   newTree(bucket: Bucket): TreeBuilder {
     return new TreeBuilder(this.#pages, leafFillOf(bucket));
   }

@@ -1,4 +1,6 @@
-/** The copy of a defragmentation: the same entries, in trees as full as those of a restore. */
+/**
+ * Makes the copy for a defragmentation: the same entries, in trees as full as those of a restore.
+ */
 import { readSync } from 'node:fs';
 import { emptyBytes } from '../../../../base/bytes.ts';
 import type { TakeEntry } from '../../../../base/cursor.ts';
@@ -23,11 +25,12 @@ type CopyOptions = {
 const blindStep: LoadedRange = { entries: 16, bytes: 0, next: undefined };
 
 /**
- * Copies a pinned commit into `target`, a step in each turn of the event loop. The pages of a step
- * are loaded during the one before. It follows the trees only, so the free list cannot affect it.
+ * Copies a pinned commit into `target`, one step in each turn of the event loop. The pages of a
+ * step are prefetched during the previous step. The copy follows only the trees, so a damaged free
+ * list cannot affect it.
  *
- * It verifies the records of a store that has checksums, and copies them as they are. The records
- * of another store gain theirs on the way.
+ * If the store has checksums, its records are verified and copied as they are. Otherwise the
+ * records get their checksums on the way.
  */
 export async function copyPacked(
   { fd, meta, hasChecksums }: FileCommit,

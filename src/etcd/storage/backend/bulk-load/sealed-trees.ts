@@ -35,7 +35,10 @@ export class SealedTrees {
     this.#sides = store.newTree('checksums');
   }
 
-  /** Its `add` writes into the room of a record. Only a history record may come with a head. */
+  /**
+   * The tree's `add` writes the checksum into the space that a record has reserved for it. Only a
+   * history record may be passed with a separate `head`.
+   */
   newTree(bucket: Bucket): NewTree {
     const tree = this.#store.newTree(bucket);
     const add: NewTree['add'] = (key, keyStart, keyBytes, value, start, end, head, headBytes) => {

@@ -43,11 +43,11 @@ const scratchPage = Buffer.alloc(pageBytes);
 
 /**
  * An external merge sort for a bulk load. Each time the load's memory is full, it spills its
- * entries as one sorted run for each bucket, and at its end it merges the runs. So an entry is
- * written twice however many there are, where inserting it into a tree would rewrite a page for
- * each.
+ * entries as one sorted run for each bucket, and at the end it merges the runs. So each entry is
+ * written twice, however many entries there are. Inserting them into a tree would instead rewrite a
+ * page for each entry.
  *
- * The runs are trees in lmdb's format, in an unlinked file: a crash leaves nothing.
+ * The runs are trees in lmdb's format, in an unlinked file, so a crash leaves nothing behind.
  */
 export class SortedRuns {
   readonly #file: FileHandle;

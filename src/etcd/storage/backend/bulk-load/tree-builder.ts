@@ -17,7 +17,10 @@ import {
 } from '../lmdb/lmdb-page.ts';
 import { pageBytes } from '../lmdb/prepare-file.ts';
 
-/** History records never change. The others grow, and would split every leaf that is full. */
+/**
+ * History records never change, so their leaves are filled completely. Other tables keep some room,
+ * because their records grow and would split every full leaf.
+ */
 export function leafFillOf(bucket: Bucket): number {
   return bucket === 'history' ? 1 : 7 / 8;
 }
@@ -207,7 +210,10 @@ export class TreeBuilder {
     this.#addChild(0, { firstKey, page: this.#leaf.moveTo(this.#pages, pageFlag.leaf) });
   }
 
-  /** A branch needs two children, so a full one leaves its last child to the next. Three fit. */
+  /**
+   * A branch needs at least two children, so a full branch leaves its last child to the next
+   * branch. Three children always fit into a page.
+   */
   #addChild(height: number, child: Child): void {
     const level = this.#levels[height];
     if (level === undefined) {

@@ -23,7 +23,7 @@ import { SealingTxn, sealParts } from './sealer.ts';
 /** A store as the layer of checksums sees it: lmdb's file, or the simulation's tables. */
 export type Store = CommittingBackend & FileBackend & { indexPlaces(): IndexPlaces };
 
-/** Returns a store of an earlier release unchanged. It gains its checksums when it is copied. */
+/** A store from an earlier release is returned unchanged. It gets checksums when it is copied. */
 export function withChecksums(store: Store, listener = noListener): Store {
   return store.hasChecksums === true ? new CheckedBackend(store, listener) : store;
 }
@@ -77,7 +77,10 @@ class CheckedBackend implements Store {
     });
   }
 
-  /** Nothing can be appended to a history whose last key has grown, so a failure looks at that. */
+  /**
+   * Appending fails if damage has made the history's last key larger. So after a failure that key
+   * is checked, to report the damage as the cause.
+   */
   commit(parts: Iterable<Changes>, isWhole?: boolean): Promise<void> {
     const sealed = sealParts(
       parts,
@@ -96,7 +99,10 @@ class CheckedBackend implements Store {
     });
   }
 
-  /** A copy that meets damage fails. It cannot read a second time, so a walk follows. */
+  /**
+   * A copy fails when it meets damage. It cannot confirm the damage by a second read, so it asks
+   * for a walk.
+   */
   async copyTo(dir: string, afterStep?: () => Promise<void>): Promise<void> {
     await this.#below.copyTo(dir, afterStep).catch((error: unknown) => {
       if (error instanceof FailedCheck) this.#listener.suspect();

@@ -1,12 +1,13 @@
-/** What the store's readers and its walk say about damage, and to whom. */
+/** The store's readers and its walk report damage to this listener. */
 import { DamageError } from '../../../../proto/errors.ts';
 import { escapedName } from '../../../telemetry/calls/names.ts';
 import type { Bucket } from '../backend.ts';
 
 export interface DamageListener {
   /**
-   * Two reads have failed the same check. A finding is one sentence, and holds no value. A commit
-   * also passes a hole, which must be fenced off before the next read, and for good.
+   * Two reads have failed the same check. `finding` is one sentence, and contains no stored value.
+   * A commit also passes a hole, which must be fenced off before the next read, and must stay
+   * fenced off.
    */
   found(finding: string, hole?: Hole): void;
   /** A read has failed in a way that proves nothing, and a walk should look for the cause. */
@@ -22,16 +23,24 @@ export const noListener: DamageListener = {
   hasOtherCopies: () => false,
 };
 
-/** Keys that a damaged tree may give wrongly, although each record matches its checksum. */
+/**
+ * A range of keys for which a damaged tree may give wrong answers, although each record matches its
+ * checksum.
+ */
 export type Hole = {
   readonly bucket: Bucket;
   readonly from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /** True if the pages are sound and records are missing, so those that are found are right. */
+  /**
+   * True if the pages are sound but records are missing. The records that are found are then right.
+   */
   readonly isOnlyIncomplete?: boolean;
 };
 
-/** A result of the walk. A damaged record has no hole, because each read of it fails by itself. */
+/**
+ * Damage that a walk has found. A single damaged record needs no hole, because every read of it
+ * fails its checksum anyway.
+ */
 export type WalkFinding = {
   readonly finding: string;
   readonly hole?: Hole | undefined;
@@ -44,8 +53,9 @@ export type PlacedDamage = { readonly finding: string; readonly hole: Hole };
 /** The places in the index where the next commit will put its keys. */
 export interface IndexPlaces {
   /**
-   * A place is damaged if the keys of a page on the way are out of order, or if the key is not
-   * there and a record beside it is damaged. The hole is that page.
+   * Checks the place where the key will go. That place is damaged if the keys of a page on the way
+   * are out of order, or if the key is absent and a record beside it is damaged. The hole is that
+   * page.
    */
   damageAt(key: Uint8Array): PlacedDamage | undefined;
 }

@@ -18,7 +18,10 @@ import type { ValueRef } from '../value-ref.ts';
 import { type DamageListener, damageError, type Hole } from './damage.ts';
 import { isInline, sideEnd, sideKey } from './record-checksum.ts';
 
-/** With more holes than this, a table is given up as a whole, which keeps each read short. */
+/**
+ * With more holes than this, the whole table counts as one hole, which keeps each read's check
+ * short.
+ */
 const holesMax = 64;
 
 /** The holes that a walk has found in one store. */
@@ -64,7 +67,8 @@ export class Fence {
 
 /**
  * Keeps reads and writes out of the holes, where lmdb could give a wrong answer or abort the
- * process. It lies above the caches, which may hold what was read there before the walk.
+ * process. It lies above the caches, because they may hold what was read from a hole before the
+ * walk found it.
  */
 export class FencedTxn implements WriteTxn, PinnedRead {
   readonly #below: ReadTxn & Partial<WriteTxn & PinnedRead>;
@@ -92,9 +96,11 @@ export class FencedTxn implements WriteTxn, PinnedRead {
     to: Uint8Array | undefined,
     options?: RangeOptions,
   ): Iterable<Entry> {
-    // Entries that were applied to an outdated index have left wrong events with right checksums.
+    // Entries that were applied on top of an outdated index have left wrong events in the history,
+    // with valid checksums.
     const mayBeWrong = bucket === 'history' && this.#fence.holesOf('index').length > 0;
-    // A start reads backwards, and only to learn the last revision.
+    // A backward read is allowed, because only a start makes one, and only to learn the last
+    // revision.
     if (mayBeWrong && options?.reverse !== true) throw this.#fence.errorAt(bucket, from, 'from');
     const holes = this.#fence.holesOf(bucket).filter((hole) => overlaps(hole, from, to));
     if (holes.length === 0) return yield* this.#below.range(bucket, from, to, options);
@@ -121,7 +127,10 @@ export class FencedTxn implements WriteTxn, PinnedRead {
     return this.countSome(bucket, from, to, Number.POSITIVE_INFINITY).count;
   }
 
-  /** lmdb would pass the end of the range to split a count, so a table with holes is not split. */
+  /**
+   * To split a count, lmdb would step past the end of the range, perhaps into a hole. So a count is
+   * not split if a hole lies ahead.
+   */
   countSome(
     bucket: Bucket,
     from: Uint8Array,

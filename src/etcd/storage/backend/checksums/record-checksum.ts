@@ -20,7 +20,10 @@ import { bucketNumber } from '../write-behind/pending-writes.ts';
 export const historyRoom = { flag: 16, bytes: 6 } as const;
 export const indexRoom = { flag: 8, bytes: 4 } as const;
 export const checksumBytes = 4;
-/** A record of `graves` says nothing but its key. Earlier releases leave it empty. */
+/**
+ * The value of a tombstone's record in `graves`, where only the key carries information. Earlier
+ * releases leave the value empty.
+ */
 export const grave: Uint8Array = Uint8Array.of(indexRoom.flag, 0, 0, 0, 0);
 
 /** The tables whose records hold their own checksums. */
@@ -117,8 +120,8 @@ export function isKeyIntact(
 }
 
 /**
- * What a record adds to the sum of its table. History records never change, so their keys say
- * enough. Any other record counts with its checksum, so that an earlier version changes the sum.
+ * What a record adds to the sum of its table. History records never change, so the CRC of the key
+ * is enough. Any other record adds its checksum, so that an outdated version of it changes the sum.
  */
 export function termOf(
   bucket: InlineBucket,

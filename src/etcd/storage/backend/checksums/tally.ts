@@ -22,7 +22,10 @@ export function sumText(bucket: Bucket): string {
     : `the table ${bucket} does not match its checksums`;
 }
 
-/** All of a table, if its sum is wrong. The other tables show their damage to each reader. */
+/**
+ * The hole for a table whose sum is wrong, which is the whole table. Tables without a sum need no
+ * hole, because each read of them detects their damage.
+ */
 export function holeOfTable(bucket: Bucket): Hole | undefined {
   if (!isInline(bucket)) return undefined;
   return { bucket, from: new Uint8Array(0), to: undefined, isOnlyIncomplete: bucket === 'history' };
@@ -30,10 +33,13 @@ export function holeOfTable(bucket: Bucket): Hole | undefined {
 
 /**
  * Verifies the records of one commit in any order, in constant memory. The walk, `db check` and the
- * copy of a defragmentation give it every record, those of `checksums` too.
+ * copy of a defragmentation pass it every record, including those of the table `checksums`.
  */
 export class Tally {
-  /** By bucket. In a small table, a record and its checksum cancel each other. */
+  /**
+   * The sums, by bucket number. For a small table, a record and its entry in `checksums` cancel
+   * each other, so the sum must end at 0.
+   */
   readonly #sums = new Int32Array(256);
   #stored: Sums | undefined = decodeSums(undefined);
   /** The tables whose sums cannot be right, because of damage that is already known. */
@@ -93,14 +99,17 @@ export class Tally {
       return this.#stored !== undefined;
     }
     const keyCrc = keyCrcOf(key, keyStart + 1, keyEnd);
-    // A damaged number must not make a table with a sum look incomplete.
+    // A damaged bucket number must not make a table that has a sum look incomplete.
     const at = isInline(buckets[number] ?? '') ? buckets.length : number;
     (this.#sums[at] as number) -= sideTerm(keyCrc, readChecksum(value, start));
     return end - start === checksumBytes;
   }
 }
 
-/** The checksum of an empty value is `keyCrc`, so a CRC of both would be the same for every key. */
+/**
+ * The checksum of an empty value equals `keyCrc`, so a CRC of the two would be the same for every
+ * key. They are mixed in another way.
+ */
 function sideTerm(keyCrc: number, checksum: number): number {
   return Math.imul(keyCrc ^ (keyCrc >>> 15), 0x2c1b_3c6d) + checksum;
 }

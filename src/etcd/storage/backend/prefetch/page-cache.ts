@@ -1,4 +1,6 @@
-/** Asks the kernel which pages of lmdb's file it holds, and has it read others. */
+/**
+ * Asks the kernel which pages of lmdb's file are in its page cache, and makes it read other pages.
+ */
 import { read } from 'node:fs';
 import { totalmem } from 'node:os';
 import { cFunction } from '../../../../base/system/c-library.ts';

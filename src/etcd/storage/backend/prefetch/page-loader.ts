@@ -14,9 +14,12 @@ export interface PageCache {
   await(run: PageRun): Promise<void>;
 }
 
-/** 128 KiB, which Linux reads on advice whatever the disk's settings. */
+/** 128 KiB, which Linux reads on `posix_fadvise` whatever the disk's readahead setting. */
 export const runPagesMax = 32;
-/** A disk with 3,000 operations and 125 MB a second moves so many pages in an operation's time. */
+/**
+ * A disk that does 3,000 operations and 125 MB a second moves this many pages in the time of one
+ * operation.
+ */
 const pagesPerOperation = 10;
 /**
  * A single page that was found in memory is not checked again for a while. These are mostly pages
@@ -34,10 +37,9 @@ export function loaderReadCount(): number {
 }
 
 /**
- * Brings pages into memory with many reads under way. Reads go to the disk in batches, one batch at
- * a time, and a batch is as large as the disk serves in a few milliseconds: that is how long a
- * write of the log can queue behind it. Loads take turns within a batch, so a get does not wait for
- * a list.
+ * Brings pages into memory with many reads in flight. Reads go to the disk in batches, one batch at
+ * a time. A batch is only as large as the disk serves in a few milliseconds, because a WAL write
+ * can queue behind it. Loads take turns within a batch, so a get does not wait for a list.
  */
 export class PageLoader {
   readonly #cache: PageCache;

@@ -10,8 +10,8 @@ import { type PrefetchedFile, TreePrefetch } from './tree-prefetch.ts';
 
 /**
  * Chooses what is read ahead in one lmdb file (docs/adr/0017-reads-ahead.md). While the store fits
- * into memory, each read also brings in its neighbours. In a larger one they would push out pages
- * that are in use, so only the pages that the tree names are read.
+ * into memory, each read also brings in the neighbouring pages. In a larger store they would push
+ * out pages that are in use, so only the pages that the tree names are read.
  */
 export class StorePrefetch implements PrefetchedFile {
   readonly #fd: number;
@@ -39,7 +39,10 @@ export class StorePrefetch implements PrefetchedFile {
     return new TreePrefetch(this, this.#tables.all.rootOf(bucket));
   }
 
-  /** The first load in a store that has outgrown memory also limits page faults to their page. */
+  /**
+   * Once the store has outgrown memory, the first load also turns off the kernel's readahead for
+   * page faults.
+   */
   async load(runs: readonly PageRun[]): Promise<void> {
     this.#checkOpen();
     const sizeBytes = this.#sizeBytes();

@@ -116,7 +116,10 @@ export class TreePrefetch {
     return below;
   }
 
-  /** The leaf of `from` and those after it under the same branch, without any from `to` on. */
+  /**
+   * Finds the leaf of `from` and the following leaves under the same branch, up to the leaf of
+   * `to`.
+   */
   async #leavesFrom(from: Uint8Array, to: Uint8Array | undefined, max: number): Promise<Leaves> {
     let numbers = [this.#root.page as number];
     let next: Uint8Array | undefined;

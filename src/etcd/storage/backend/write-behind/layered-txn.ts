@@ -82,7 +82,8 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
     const isFound = this.#below.find(bucket, key, place);
     if (!this.fillsCache || place.isOfScan) return isFound;
     if (isFound) cache.fill(bucket, key, place.view());
-    // A miss costs three searches, and the put of a new key looks it up twice.
+    // Cache the absence too, because a miss costs three searches, and the put of a new key looks
+    // the key up twice.
     else if (bucket === 'index' && key.length > 0) cache.fill(bucket, key, undefined);
     return isFound;
   }

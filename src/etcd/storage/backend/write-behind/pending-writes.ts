@@ -167,9 +167,12 @@ export class PendingWrites implements Changes {
   #mark = 0;
   #chunksMark = 0;
   readonly #replaced: number[] = [];
-  /** Setting the array's length instead would give up its memory in every transaction. */
+  /**
+   * The used length of `#replaced`. Resetting the array's own length would free its memory in every
+   * transaction.
+   */
   #replacedEnd = 0;
-  /** Chunk and start of each unused place, by `sizeClassOf`. */
+  /** For each `sizeClassOf`, the chunk and start of the places that are free for reuse. */
   readonly #unused: number[][] = Array.from({ length: shortBytesMax / placeBytes + 1 }, () => []);
 
   constructor(pool: ChunkPool) {
