@@ -134,7 +134,9 @@ async function createLog(
   }
 }
 
-/** A state that has applied nothing goes with any log. */
+/**
+ * Refuses a log that does not belong to the state. A state that has applied nothing fits any log.
+ */
 async function requireOwnLog({ dir, state, logIdentity }: BootOptions, wal: Wal): Promise<void> {
   if (state.index === 0 || logIdentity === undefined) return;
   if (equalBytes(logIdentity, wal.metadata)) return;
@@ -183,8 +185,9 @@ async function restart(options: BootOptions): Promise<Boot> {
 type LogAtMarker = { readonly opened: OpenedWal; readonly marker: Position };
 
 /**
- * The usual start, which verifies the log only once: it guesses the newest marker, and the replay
- * confirms it. Anything unusual is left to `openLog`, which also names the cause of a failure.
+ * The usual start, which verifies the log only once. It guesses the newest snapshot marker, and the
+ * replay confirms the guess. Anything unusual is left to `openLog`, which also names the cause of a
+ * failure.
  */
 async function maybeOpenAtGuess(options: BootOptions): Promise<LogAtMarker | undefined> {
   const { dir, disk, state, log, walOptions } = options;

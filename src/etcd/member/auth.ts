@@ -68,7 +68,10 @@ type Keys = readonly (Buffer | undefined)[];
 
 const KEY_CHECK_MS = 1_000;
 
-/** New key files take effect without a restart, and end the tokens of the old key. */
+/**
+ * New key files take effect without a restart. Tokens that were signed with the old key become
+ * invalid.
+ */
 async function reloading(
   paths: readonly string[],
   open: (keys: Keys) => JwtTokens,

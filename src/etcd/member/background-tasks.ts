@@ -189,7 +189,10 @@ function createComparisonMonitor(
   return monitor;
 }
 
-/** With only etcd's checks a copy still compares, or no majority could follow their alarm. */
+/**
+ * If only etcd's corruption checks are enabled, a member whose store is a copy must still compare
+ * it. Otherwise it would never count towards the majority that is needed after their alarm.
+ */
 function comparisonSettingsOf(config: Config): ComparisonSettings | undefined {
   const { comparison, corruptCheckMs, gates, compactHashCheckMs: checkMs } = config;
   if (comparison !== undefined || !(corruptCheckMs > 0 || gates.CompactHashCheck))

@@ -1,4 +1,4 @@
-/** What this member puts into a comparison of the members, its own or another's. */
+/** What this member contributes to a comparison of the members, whichever member runs it. */
 import type { UsersHash } from '../consensus/leader/compare-members.ts';
 import { usersHash } from '../state/auth/users-hash.ts';
 import type { HashKvAnswer } from '../state/mvcc/store.ts';
@@ -7,8 +7,8 @@ import type { OpenedMember } from './open-member.ts';
 type Compared = Pick<OpenedMember, 'state' | 'copied'>;
 
 /**
- * Rejects while the member has a finding of damage, which its hash may not show. It must pass
- * neither as equal nor as part of a majority, and it is replaced without an alarm.
+ * Rejects while the member has found damage, which its hash may not show. A damaged member must
+ * count neither as equal nor as part of a majority, and it is replaced without an alarm.
  */
 export async function comparedHash(
   { state, copied }: Compared,

@@ -12,7 +12,10 @@ import { isLmdbDamage } from '../storage/backend/lmdb/lmdb-errors.ts';
 
 type Coded = Error & Partial<HasExitReason> & { readonly code?: unknown; logHole?: LogHole };
 
-/** The fields of the last log line before a failing exit. The code is last, where no cut gets it. */
+/**
+ * The fields of the last log line before a failing exit. The exit reason comes last, so that it
+ * survives when only the end of the log is kept.
+ */
 export function exitFields(error?: unknown): LogFields {
   const causes: readonly Coded[] = causesOf(error);
   const hole = causes.find(({ logHole }) => logHole)?.logHole;

@@ -31,13 +31,14 @@ export function adaptBitnamiEnvironment(
   const setDefault = (flag: string, value: string): void => {
     if (!isChosen(flag) && !isChosen('config-file')) env[environmentName(flag)] = value;
   };
-  // A volume at Bitnami's folder is meant to hold the data. Elsewhere it ends with the container.
+  // A volume that is mounted at Bitnami's folder is meant to hold the data. Data anywhere else
+  // would be lost with the container.
   if (mounts.split('\n').some((line) => isAbove(line.split(' ')[4], bitnamiData))) {
     setDefault('data-dir', bitnamiData);
   }
   if (file !== '') return { env, rootPassword: () => passwordIn(read(file), file) };
   if (text !== '') return { env, rootPassword: () => text };
-  // Only this consent opens a store without authentication to other machines.
+  // A store without authentication is opened to other machines only if the user has set this.
   const isOpen = /^(yes|true|1)$/i.test(given['ALLOW_NONE_AUTHENTICATION'] ?? '');
   if (isOpen && hasBitnamiFolder && !isChosen('listen-client-urls')) {
     setDefault('listen-client-urls', 'http://0.0.0.0:2379');

@@ -24,8 +24,9 @@ const ALONE_POLL_MS = 5;
 const ALONE_TRIES = 100;
 
 /**
- * etcd's initial-election-tick-advance: a member that starts alone need not wait for a leader that
- * cannot exist; one whose peers answer would have heard from a leader within two ticks.
+ * etcd's initial-election-tick-advance. A member that starts alone need not wait for a leader that
+ * cannot exist. A member whose peers answer would hear from an existing leader within two ticks, so
+ * it waits no longer than that.
  */
 export async function advanceElectionTicks(member: Participant): Promise<void> {
   const { config, replicatedLog, peers, clock } = member;
@@ -140,8 +141,8 @@ export async function handOverLeadership(member: Participant): Promise<void> {
     try {
       const late = clock.timeout(config.electionTimeoutMs);
       await loop.transferLeadership(id, late);
-      // The new leader answers this after its first commit. Until then every write waits for this
-      // member's acknowledgement or another's, which the work of stopping would delay.
+      // The barrier passes after the new leader's first commit. Until then every write waits for an
+      // acknowledgement, perhaps from this member, which the work of stopping would delay.
       return await loop.readBarrier(late).catch(() => {});
     } catch (error) {
       log.warn('could not hand leadership over', { to: formatId(id), error });

@@ -1,7 +1,7 @@
 /**
- * Takes the store's pages out of a container's working set. lmdb reads through a mapping, where
- * every page that was ever touched would stay. An unmapped page remains in the kernel's cache,
- * first in line to be reclaimed, and the next access maps it again.
+ * Takes the store's pages out of a container's working set. lmdb reads through a memory mapping, in
+ * which every page that was ever touched would stay. An unmapped page remains in the kernel's
+ * cache, where it is the first to be reclaimed, and the next access maps it again.
  */
 import { statSync } from 'node:fs';
 import type { Clock } from '../../base/clock.ts';

@@ -44,7 +44,7 @@ export class MemoryController {
   }
 
   /**
-   * The start has grown the young generation, so one collection shrinks it here. That pauses the
+   * Startup has grown V8's young generation, so a collection shrinks it here. That pauses the
    * process for up to 100 ms, which is harmless only because the member does not lead yet.
    */
   memberStarted(): void {
@@ -66,7 +66,8 @@ export class MemoryController {
     if (everyMs === this.#timer?.everyMs) return;
     this.#timer?.stop();
     const run = (): void => this.#stepUnlessResting();
-    // A shared timer would keep a short step for its other tasks when the load is over.
+    // A short interval gets its own timer. A shared timer would keep that interval for its other
+    // tasks after the load is over.
     const stop =
       everyMs < sharedMsMin
         ? this.#clock.every(everyMs, run)

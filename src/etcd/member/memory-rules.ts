@@ -45,9 +45,9 @@ export type MemoryAction =
   | 'hold-young';
 
 type State = {
-  /** The sample that the rules for each second saw last. */
+  /** The last sample that the rules in `eachSecond` saw. */
   lastSecond: MemorySample;
-  /** Where the current second began, which is later if samples were left out. */
+  /** When the current second began. It is later than `lastSecond` if samples were skipped. */
   secondStart: Activity;
   idleSeconds: number;
   /** How many samples may be left out while the member stays idle. */
@@ -60,7 +60,7 @@ type State = {
   trimFloorBytes: number;
   isTrimDue: boolean;
   oldFloorBytes: number;
-  /** Which background collection of the same growth was started last. */
+  /** Which of the two background collections for the same growth was started last. */
   oldRound: 'none' | 'first' | 'second';
   oldRestsUntilMs: number;
   bufferFloorBytes: number;
@@ -88,13 +88,22 @@ const SAMPLE_MS = { growingBuffers: 4, pressure: 20, busy: 100, idle: 1_000 };
 const SECOND_MS_MIN = 950;
 /** A forced collection blocks the event loop in proportion to the heap; V8 handles larger heaps. */
 export const shrunkHeapBytesMax = 64 * MIB;
-/** An idle second has less work than `activeMs`. Less growth is not worth a collection. */
+/**
+ * A second counts as idle with less than `activeMs` of work. After `seconds` of those, memory is
+ * released if it has grown by `growthBytes`; less is not worth a collection.
+ */
 const IDLE = { activeMs: 30, seconds: 5, growthBytes: 24 * MIB };
-/** Another thread can allocate while the event loop is idle, so some samples remain. */
+/**
+ * How many samples an idle member skips. It still takes some, because another thread can allocate
+ * while the event loop is idle.
+ */
 const IDLE_SKIPS = 9;
 const LIGHT_LOAD_ACTIVE_MS = 250;
 const TRIMMED_GROWTH_BYTES = 4 * MIB;
-/** Marking more often, or a larger heap, for so little would cost too much processor time. */
+/**
+ * Collecting more often, or with a larger heap, would cost too much processor time for what it
+ * frees.
+ */
 const OLD = { restMs: 5_000, growthBytes: 6 * MIB, heapBytesMax: 48 * MIB };
 /** A young collection takes about a millisecond. */
 const BUFFERS = { growthBytes: 4 * MIB, bytesPerHeapByte: 2 };
@@ -108,7 +117,8 @@ const MAPPED = { restMs: 250, growthBytes: 4 * MIB };
 const rules: Record<'always' | 'started' | 'eachSecond', readonly Rule[]> = {
   always: [collectBuffers, collectUnderPressure],
   started: [unmapStore],
-  // The trim comes first, so that it follows a collection by a second: V8 frees on another thread.
+  // `trim` comes first, so that it runs a second after a collection. V8 frees memory on another
+  // thread, which needs that time.
   eachSecond: [trim, releaseWhenIdle, collectOld, sizeYoung],
 };
 
@@ -177,7 +187,10 @@ export function stateAfterRest(state: MemoryState, now: Activity): MemoryState |
   };
 }
 
-/** What an action has left is the new floor. `after` is a sample from right after the actions. */
+/**
+ * The sizes that the actions have left become the new floors. `after` is a sample from right after
+ * the actions.
+ */
 export function stateAfter(
   { sample, state, actions }: MemoryDecision,
   after: MemorySample,
@@ -188,7 +201,8 @@ export function stateAfter(
     next.heapFloorBytes = after.heapBytes;
   }
   if (actions.includes('collect')) next.pressureFloorBytes = after.bufferBytes;
-  // A store that took several steps may have been mapped again behind them.
+  // If unmapping took several steps, the pages of the earlier steps may have been mapped again, so
+  // the result is not a valid floor.
   if (actions.includes('unmap-store') && !sample.isUnmapping && !after.isUnmapping)
     next.mappedFloorBytes = after.mappedBytes;
   return next;
@@ -282,12 +296,12 @@ function releaseWhenIdle(state: State, sample: MemorySample): readonly MemoryAct
 }
 
 /**
- * Collects a small old generation when it has grown, buffers included. A new load promotes many
- * requests until its code is optimized, and almost none after that, so V8 would keep them and their
- * buffers for minutes.
+ * Collects a small old generation when it has grown, counting buffers too. A new load promotes many
+ * requests to the old generation until its code is optimized, and almost none after that. So V8
+ * would keep those requests and their buffers for minutes.
  *
- * A collection keeps what was made while it ran, so a much larger result gets a second one. What
- * survives that too is in use, such as a cache that has filled.
+ * A collection keeps whatever was allocated while it ran, so a second collection follows if the
+ * result is still much larger. What survives both is in use, such as a cache that has filled.
  */
 function collectOld(state: State, sample: MemorySample): readonly MemoryAction[] {
   if (sample.isCollecting) {

@@ -52,8 +52,9 @@ export class OtherVoters {
   readonly ids = (): readonly bigint[] => this.#voters().map(({ id }) => id);
 
   /**
-   * Whether this voter can take a damaged member's place. A voter that does not know the question
-   * has no finding either, and only has to confirm a read. Leadership moves over the peer ports.
+   * Whether this voter can take a damaged member's place. A voter that does not implement
+   * `/serving` has reported no damage either, and only has to confirm a read. Only the peer ports
+   * are asked, because the leadership moves over them.
    */
   readonly serves = async (id: bigint): Promise<boolean> => {
     const { consensus, dialer, clock, config } = this.#parts;

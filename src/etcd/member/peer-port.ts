@@ -148,9 +148,9 @@ class MemberPeerHandlers implements PeerHandlers {
   }
 
   /**
-   * Waits as etcd does, so that a lease that was just revoked is not renewed. But a long entry or a
-   * slow disk can outlast a lease, so neither holds the renewal up or fails it. The service still
-   * waits if it does not know the lease.
+   * Waits for committed entries as etcd does, so that a lease that was just revoked is not renewed.
+   * But a long entry or a slow disk can take longer than a lease's TTL, so neither of them delays
+   * or fails the renewal. The service still waits if it does not know the lease.
    */
   async renewLease(id: bigint): Promise<number> {
     const isExcused = (): boolean =>

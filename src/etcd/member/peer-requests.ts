@@ -54,7 +54,7 @@ export function peerRequests(parts: PeerRequestParts): PeerRequests {
       leader.ask(patienceMs, signal, (url, bounded) =>
         leaseTimeToLiveOnLeader(url, id, keys, bounded, dialer),
       ),
-    // A slow promotion gets all the time, because a repeated one is refused.
+    // A slow promotion gets the whole timeout, because a repeated promotion would be refused.
     promoteAtLeader: (id, token, signal) =>
       leader.ask(timeoutMs, signal, (url, bounded) =>
         promoteOnLeader(url, id, token, bounded, dialer),

@@ -113,7 +113,10 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
   });
 }
 
-/** Only a replica accepts a larger Replay: other members must not buffer one for a stranger. */
+/**
+ * Only a replica accepts a Replay above the usual size. Other members must not buffer such a
+ * request for an unauthenticated client.
+ */
 function withLargeReplays(rpcs: RpcTable, { state }: MemberPortsParts, usualBytes: number): Rpc[] {
   const largeBytes = Math.max(usualBytes, limits.replay.bytesMax + limits.requestOverheadBytes);
   const requestBytesMax = () => (state.current.replica.isActive ? largeBytes : usualBytes);
@@ -225,7 +228,8 @@ function healthSource(parts: MemberPortsParts): HealthSource {
     try {
       await ready();
       readMs = timing.nowMs();
-      // A restart mends no damage, and the last member must go on serving its other keys.
+      // Damage does not fail the probe. A restart would not repair it, and the last remaining
+      // member must go on serving its other keys.
       const result = unlessDamaged(() => state.current.store.range(healthRange));
       timing.rangeEnded(healthRange, startedMs, readMs, result, undefined);
     } catch (error) {
@@ -250,7 +254,8 @@ function healthSource(parts: MemberPortsParts): HealthSource {
     isLeaving: () =>
       config.shutdownDelayMs > 0 && (parts.isStopping() || parts.services.failover.drain.isUnready),
     isDraining: () => consensus.refusal !== undefined,
-    // If all disks hang, all members stay ready for the reads that they can still serve.
+    // Only an outage that blocks reads counts. If all disks hang, all members stay ready for the
+    // reads that they can still serve.
     outage: () => {
       const outage = parts.services.outageDrain?.outage;
       return outage?.blocksReads === true ? outageReasons[outage.cause] : undefined;

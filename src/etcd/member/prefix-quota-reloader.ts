@@ -16,14 +16,15 @@ type ReloaderParts = {
 };
 
 const reloadMs = 1_000;
-/** Most members never get a file, and each look wakes two threads. */
+/** Most members never get a file, and each check for it wakes two threads. */
 const missingReloadMs = 10_000;
-/** Several times the most quotas with the longest prefixes. */
+/** Several times the size of a file with the most quotas and the longest prefixes. */
 const fileBytesMax = 2 * 1024 * 1024;
 
 /**
  * Follows `--prefix-quota-file`. It opens the path anew each time, so a redirected symlink counts
- * as a change. A bad file stops no start: a quota must not cost the cluster a member.
+ * as a change. An invalid file does not stop the start, because a quota must not cost the cluster a
+ * member.
  */
 export class PrefixQuotaReloader {
   readonly #parts: ReloaderParts;

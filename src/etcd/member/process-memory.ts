@@ -21,8 +21,9 @@ export const reviewedNodeMajor = 26;
 const isReviewed = process.version.startsWith(`v${reviewedNodeMajor}.`);
 
 export const collectorFlags = {
-  // V8 would let the old generation grow fourfold between collections, and would create requests
-  // there once it has seen them outlive a collection, where the dead ones hold their buffers.
+  // By default V8 lets the old generation grow fourfold between collections. It also allocates
+  // requests there once it has seen some outlive a collection, and dead requests then hold on to
+  // their buffers.
   everyVersion: ['--no-allocation-site-pretenuring', '--heap-growing-percent=50'],
   // Buffers get room to grow in proportion to their size, and the heap's empty pages go back to the
   // system after a second instead of eight.
@@ -105,7 +106,7 @@ export class NodeMemory implements ControlledMemory {
       setFlagsFromString(flag);
   }
 
-  /** Measuring is the only way to start V8's concurrent marking; its result is of no use here. */
+  /** `measureMemory` is the only way to start V8's concurrent marking. Its result is not used. */
   #collectInBackground(): void {
     this.#isCollecting = true;
     const done = (): void => {

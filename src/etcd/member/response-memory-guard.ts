@@ -4,9 +4,15 @@ import type { ResponseMemoryGuard } from '../scheduling/memory-account.ts';
 import type { NodeMemory } from './process-memory.ts';
 
 const MIB = 1024 * 1024;
-/** Smaller responses are never refused. Memory is measured whenever larger ones grow by as much. */
+/**
+ * Smaller responses are never refused. Memory is measured each time that larger responses have
+ * grown by this much.
+ */
 const STEP_BYTES = 2 * MIB;
-/** An eighth of the limit, or this much, stays for writes, sockets and the pages being read. */
+/**
+ * An eighth of the limit, but at most this much, is kept for writes, sockets and the pages being
+ * read.
+ */
 const RESERVE_BYTES_MAX = 128 * MIB;
 
 /**

@@ -17,9 +17,9 @@ export type RootPassword = {
 const founderVariable = 'ETCDTS_FOUNDER_ROOT_PASSWORD_FILE';
 
 /**
- * The password that the operator gives to the first members of a cluster with `spec.auth`. A pod
- * keeps its variables, so the state says when the cluster has formed: a later start must not undo
- * `auth disable`.
+ * The password that the operator gives to the initial members of a cluster with `spec.auth`. A pod
+ * keeps its variables across restarts, so ETCDTS_FOUNDER_STATE says whether the cluster is still
+ * new. A later start must not undo `auth disable`.
  */
 export function initialRootPassword(
   env: Readonly<Record<string, string | undefined>>,
@@ -34,11 +34,11 @@ const byHand = '"etcdctl user add root", then "etcdctl auth enable"';
 
 /**
  * Adds the user root and enables authentication, if other machines can reach the member and its
- * store has never had a key. It must end before any client is served. Each step can be repeated, so
- * after a crash the next start goes on, and several members can do this at once.
+ * store has never had a key. It must finish before any client is served. Each step can be repeated,
+ * so the next start continues after a crash, and several members can do this at once.
  *
  * ETCD_ROOT_PASSWORD leaves any other store as it is, because clients without a password may use
- * it. A founder also closes the data that it has restored.
+ * it. The operator's password for a founder also protects data that the member has restored.
  */
 export async function applyRootPassword(
   member: Participant,
@@ -69,7 +69,7 @@ export async function applyRootPassword(
     log.info(`added the user root with ${variableOf(password)}, and enabled authentication`);
   };
   while (isDue() && !member.isStopping) {
-    // Without the barrier, this member's store may only be behind the cluster's.
+    // The store may look empty only because this member is behind, so it catches up first.
     if (!(await succeeds(loop.readBarrier())) || !isDue()) continue;
     await succeeds(enable(await hashOf(password, auth.passwords)));
   }

@@ -111,7 +111,10 @@ function shortTokenKey(token: TokenSettings): string | undefined {
   }
 }
 
-/** etcd silently skips these checks and admits every caller. Here they hold. */
+/**
+ * Describes settings under which etcd silently skips its certificate checks and admits every
+ * caller, while etcd-ts enforces them.
+ */
 function ignoredCheck(tls: TlsSettings, isAuto: boolean, prefix: string): string | undefined {
   const [auth, authorities] = [`--${prefix}client-cert-auth`, `--${prefix}trusted-ca-file`];
   const allowList = `--${prefix || 'client-'}cert-allowed-…`;

@@ -254,7 +254,9 @@ function createFailoverService(
   });
 }
 
-/** Sizes count in twentieths of the quota, so that ordinary writes change nothing. */
+/**
+ * Sizes are rounded to twentieths of the quota, so that ordinary writes do not change the summary.
+ */
 function stateSummary({ config, state, members }: ServiceParts): string {
   const { alarms, auth, backend, store, replica } = state.current;
   if (store.isLoading) return 'loading';
@@ -391,7 +393,7 @@ function keysOfLease(
   ...which: Parameters<AttachedKeys>
 ): readonly Uint8Array[] {
   const { backend, store } = state.current;
-  // A lease without keys needs no permission, and an outline has none of the keys.
+  // While a snapshot loads, every lease would seem to have no keys, and so to need no permission.
   if (store.isLoading) throw new LoadingError();
   return backend.read((txn) => attachedKeys(txn, ...which));
 }

@@ -18,7 +18,10 @@ export interface RewrittenMember {
   defragment(): Promise<void>;
 }
 
-/** Members that start together take turns. A turn lasts as long as a copy on a slow disk. */
+/**
+ * Members that start together rewrite their stores one after another. Each gets as much time as a
+ * copy takes on a slow disk.
+ */
 const turn = { msMin: 3_000, bytesPerMs: 16 * 1024 };
 const lookMs = 10_000;
 const remindMs = 3_600_000;
@@ -31,8 +34,9 @@ const quotaShareMax = 0.9;
 
 /**
  * Defragments a store that an earlier release has written, so that its records gain checksums. The
- * copy also lacks the freed memory, such as passwords, that releases up to 0.7 left in the unused
- * parts of pages. A crash leaves the old store, and the next start begins again. Never rejects.
+ * copy also drops the contents of freed memory, such as passwords, that releases up to 0.7 left in
+ * the unused parts of pages. A crash leaves the old store, and the next start begins again. Never
+ * rejects.
  */
 export async function rewriteOldStore(
   member: RewrittenMember,

@@ -10,7 +10,10 @@ import type { Consensus } from '../../consensus/consensus.ts';
 
 export type AbandonedKeysOptions = {
   readonly consensus: Pick<Consensus, 'refusal' | 'health'>;
-  /** The caller's token may have expired by then. It wrote the key, so it had the right. */
+  /**
+   * The deletion runs as root, because the caller's token may have expired by then. The caller
+   * wrote the key, so it had the permission.
+   */
   readonly proposeAsRoot: (request: InternalRaftRequestInit) => Promise<unknown>;
   /** Whether every other voter answers that it has `--drain-when-unhealthy` too. */
   readonly doAllVotersDrain: () => Promise<boolean>;
@@ -21,21 +24,25 @@ export type AbandonedKeysOptions = {
 /** A key of a lock or an election. */
 export type QueuedKey = { readonly key: Uint8Array; readonly createRevision: number };
 
-/** Keys beyond this size are left to their leases. */
+/** The memory for all remembered keys. Further keys are left to expire with their leases. */
 const KEY_BYTES_MAX = 4 * 1024 * 1024;
-/** Covers a key's entry in the map. */
+/** The memory of a key's entry in the map. */
 const ENTRY_BYTES = 200;
-/** The pause between attempts doubles while the member serves and they fail: for 17 minutes. */
+/**
+ * The pause doubles after each attempt that fails although the member serves. The attempts end
+ * after 17 minutes.
+ */
 const RETRY = { firstMs: 250, timesMax: 12 };
 
 /**
  * Deletes the keys of the Lock and Campaign calls that a drain has ended, once this member can
- * write. Their clients renew their leases elsewhere, so each key would block its queue for good.
+ * write again. Their clients renew their leases on other members, so each key would block its queue
+ * forever.
  *
- * Another call with the same lease, earlier or later, may hold the lock by now. A member with
- * `--drain-when-unhealthy` therefore writes the key again for each further call, and a key is
- * deleted only if it was written once and all voters have that flag. A restart forgets the keys;
- * each still ends with its lease.
+ * Another call with the same lease, earlier or later, uses the same key and may hold the lock by
+ * now. A member with `--drain-when-unhealthy` therefore writes the key again for each further call.
+ * A key is deleted only if it was written just once and all voters have that flag. A restart
+ * forgets the keys, but each of them still ends with its lease.
  */
 export class AbandonedKeys {
   readonly #options: AbandonedKeysOptions;
@@ -48,7 +55,7 @@ export class AbandonedKeys {
     this.#options = options;
   }
 
-  /** Called when a call has failed to delete its key. Outside a drain it stays, as in etcd. */
+  /** Called when a call has failed to delete its key. Outside a drain the key stays, as in etcd. */
   add(queued: QueuedKey): void {
     if (this.#options.consensus.refusal === undefined) return;
     const name = latin1Text(queued.key);

@@ -33,7 +33,7 @@ export type AuthServiceOptions = {
   readonly log: SampledLogger;
 };
 
-/** A stranger chooses the name, and may send megabytes. */
+/** An unauthenticated client chooses the name, and may send megabytes. */
 const loggedNameLengthMax = 256;
 
 /** The Auth methods that handle passwords. The others are proposed unchanged by the RPC table. */
@@ -115,9 +115,10 @@ export class AuthService {
   }
 
   /**
-   * A login queues under its sender, because the name in it is not proven yet. The work keeps its
-   * slot even if the call is canceled, and a remembered password needs one too. Otherwise a guesser
-   * could take the lack of a quick answer for a refusal, and go on to the next guess.
+   * A login is queued under the client that sent it, because the user name in it is not proven yet.
+   * The check keeps its slot even if the call is canceled, and a remembered password needs a slot
+   * too. Otherwise an attacker could take the lack of a quick answer for a refusal, and go on to
+   * the next guess.
    */
   async #inTurn<T>(call: ServiceCall, password: string, work: () => Promise<T>): Promise<T> {
     const job = new Job(this.#options.access.clientOf(call), () => 'a password').until(call.signal);

@@ -66,8 +66,9 @@ export class ClusterService {
   }
 
   /**
-   * A port that is advertised with both schemes is listed with the caller's. Otherwise a client
-   * that follows the list could leave TLS, or try it without having the CA.
+   * If a port is advertised with both `http` and `https`, it is listed with the scheme that the
+   * caller uses. Otherwise a client that follows the list could drop TLS, or try TLS without having
+   * the CA.
    */
   list(usesTls?: boolean): Answer {
     const members = this.#options.members();

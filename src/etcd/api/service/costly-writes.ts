@@ -32,7 +32,7 @@ type CostlyWritesOptions = {
 const bytesPerKey = 512;
 /** The memory of a waiting call besides its keys and values. */
 const requestBytesMin = 4 * 1024;
-/** A refused write looks this often for a drain, within two election timeouts. */
+/** How many times a write that met damage checks for a drain, within two election timeouts. */
 const drainLooks = 20;
 
 /**
@@ -43,7 +43,10 @@ const drainLooks = 20;
 export class CostlyWrites {
   readonly #options: CostlyWritesOptions;
   readonly #writes: FairGate;
-  /** For writes that are costly only to answer, so that none has to be read inside its entry. */
+  /**
+   * For writes whose only costly part is the response. Limiting them ensures that no response has
+   * to be read while its entry is applied.
+   */
   readonly #answers: FairGate;
 
   constructor(options: CostlyWritesOptions) {
@@ -109,8 +112,8 @@ export class CostlyWrites {
   }
 
   /**
-   * A member that has just found damage is about to drain, if another one serves. Clients repeat a
-   * write after that refusal, and after no other.
+   * A member that has just found damage is about to drain, if another member serves. So wait for
+   * the drain's refusal, because that is the only error after which clients retry a write.
    */
   async #refuse(error: unknown): Promise<never> {
     const { clock, refusal, electionTimeoutMs } = this.#options;
@@ -212,7 +215,10 @@ class ReleasingCaller implements Caller<Answer> {
     this.#caller.failed(error);
   }
 
-  /** A job is the read of the response, which no longer holds up the log. */
+  /**
+   * If the work is a `Job`, the entry is applied and only its response is being read, which does
+   * not hold up the log.
+   */
   waitsFor(work: Cancelable): void {
     if (work instanceof Job && !this.#staysForAnswer) this.#leave();
     this.#caller.waitsFor(work);

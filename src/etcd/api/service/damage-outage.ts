@@ -10,7 +10,10 @@ export type DamageOutageOptions = {
   readonly health: Pick<MemberHealth, 'isDamaged' | 'substitutes'>;
   readonly serving: ServingStatus;
   readonly otherVoters: () => readonly bigint[];
-  /** Whether that voter serves and has no finding. It answers in bounded time, and never rejects. */
+  /**
+   * Whether that voter serves and has found no damage. It answers in bounded time, and never
+   * rejects.
+   */
   readonly serves: (id: bigint) => Promise<boolean>;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;
@@ -18,11 +21,11 @@ export type DamageOutageOptions = {
 };
 
 /**
- * Turns a finding of damage into an outage for as long as another voter serves. Otherwise this
- * member is the best that clients can get, and it stays ready.
+ * Reports known damage as an outage for as long as another voter serves. Otherwise this member is
+ * the best that clients can get, and it stays ready.
  *
- * Only a voter's latest answer counts. Evidence that lasted, as that of other outages does, would
- * make all members unready when they find damage one after the other.
+ * Only a voter's latest answer counts. If older answers counted too, as they do for other outages,
+ * all members would become unready when they find damage one after the other.
  */
 export class DamageOutage {
   readonly #options: DamageOutageOptions;

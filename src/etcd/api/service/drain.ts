@@ -1,11 +1,14 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 
-/** A load balancer notices a failing `/readyz` later than the deletion of a pod. */
+/** Extra time for load balancers, which notice a failing `/readyz` later than a deleted pod. */
 const PROBES_MS = 2_000;
 /** Clients get this long to read the GOAWAY and to finish their requests. */
 const LAST_REQUESTS_MS = 500;
-/** A member that has not been removed by then is ready again: its operator may have died. */
+/**
+ * A member that has not been removed after this long becomes ready again, because its operator may
+ * have died.
+ */
 const REMOVAL_MS = 15_000;
 
 /**
@@ -31,7 +34,7 @@ export class Drain {
     return this.#running !== undefined || this.#clock.monotonicMs() < this.#unreadyUntilMs;
   }
 
-  /** A member without a delay has no load balancer, and nothing to do. */
+  /** A member without `--shutdown-delay` is assumed to have no load balancer, and does nothing. */
   async run(): Promise<void> {
     if (this.#delayMs === 0) return;
     this.#running ??= this.#drain();

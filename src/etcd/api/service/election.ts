@@ -43,7 +43,7 @@ export async function campaign(
   const answer = await client.txn({
     compare: [createdAt(key, 0)],
     success: [{ requestPut: { key, value, lease } }],
-    // A repeated call shows that the key is in use; see abandoned-keys.ts.
+    // A repeated call writes the key again, to show that it is in use; see abandoned-keys.ts.
     failure: [{ requestRange: { key } }, ...(abandoned ? [rewrite(key)] : [])],
   });
   const own = answer.responses[0]?.responseRange?.kvs[0];

@@ -32,7 +32,7 @@ export type FailoverServiceOptions = {
   readonly damage: StoreDamage;
   /** A text that changes when an operator should look at the member again. */
   readonly stateSummary: () => string;
-  /** The same object for as long as nothing has changed. */
+  /** Returns the same object for as long as nothing has changed. */
   readonly clients: () => ClientSummary;
   readonly clock: Clock;
   /** For a token, which must not be guessed. */
@@ -42,9 +42,15 @@ export type FailoverServiceOptions = {
   readonly outageDrain?: Pick<OutageDrain, 'operatorReported'> | undefined;
 };
 
-/** A peer is missed after this silence; half of what the operator takes as evidence. */
+/**
+ * A peer is reported as missed after this many heartbeats of silence, which is half of what the
+ * operator takes as evidence.
+ */
 const MISSED_HEARTBEATS = 2.5;
-/** How often the state is compared, which bounds the passes that a busy store can cause. */
+/**
+ * How often the state is checked for changes. This bounds how many reconciliations a busy store can
+ * cause in the operator.
+ */
 const STATE_CHECK_MS = 5_000;
 
 const outcomes: Readonly<Record<ForgetLeaderOutcome['did'], number>> = {
@@ -63,7 +69,10 @@ type StorageWarning = { readonly name: string; readonly message: string };
  */
 export class FailoverService {
   readonly #options: FailoverServiceOptions;
-  /** Only observers learn it, and they must be root. It is made at the first outage. */
+  /**
+   * Authorizes `ReportServing`. Only callers of `Observe` learn it, and they must be root. It is
+   * created at the first outage.
+   */
   #token: string | undefined;
 
   constructor(options: FailoverServiceOptions) {

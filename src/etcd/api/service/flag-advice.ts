@@ -1,4 +1,7 @@
-/** The flags that a replica's member lacks to serve its source's clients after a promotion. */
+/**
+ * Names the flags that a replica's member needs in order to serve its source's clients after a
+ * promotion.
+ */
 
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { unlessDamaged } from '../../../proto/errors.ts';

@@ -6,12 +6,15 @@ import { endedFor } from '../../telemetry/calls/endings.ts';
 
 type Leases = { readonly size: number; has(id: bigint): boolean };
 
-/** Each grant looks at this many earlier ones, so ended leases go faster than new ones come. */
+/**
+ * Each grant checks this many earlier leases, so ended leases are forgotten faster than new ones
+ * are added.
+ */
 const checkedPerGrant = 8;
 
 /**
- * Counts leases in the memory account. All of them take memory on every member, but only the
- * member that granted one knows its client, and only until it restarts.
+ * Counts leases in the memory account. Every lease takes memory on every member, but only the
+ * member that granted a lease knows its client, and only until that member restarts.
  */
 export class LeaseOwners {
   readonly #memory: MemoryAccount;

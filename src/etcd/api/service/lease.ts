@@ -69,7 +69,9 @@ export type LeaseServiceOptions = {
   ) => Promise<LeaseTimeToLiveResponseInit>;
 };
 
-/** A lease in a listing: its copy, its places in the sort, and its bytes. */
+/**
+ * The memory of one lease in a listing: its copy, its places in the sort, and its encoded bytes.
+ */
 const listedLeaseBytes = 100;
 
 /**
@@ -128,7 +130,7 @@ export class LeaseService {
   /** A lease that does not exist is answered with TTL 0, not with an error. */
   async keepAlive({ ID: id }: LeaseKeepAliveRequest, call: ServiceCall): Promise<Answer> {
     const { consensus, isReplica } = this.#options;
-    // This member may only have yet to apply the promotion.
+    // The cluster may have been promoted by an entry that this member has not applied yet.
     if (isReplica()) await consensus.readBarrier(call.signal);
     if (isReplica()) throw new ReplicaError();
     // The revision is read first, as in etcd, so that it is not newer than the renewal.
@@ -232,7 +234,7 @@ export class LeaseService {
         throw new EtcdError('LeaseNotFound');
       case 'checkpointed':
       case 'not-primary':
-      // Its revocation is on the way through the log; the next attempt finds it gone.
+      // The lease's revocation is on its way through the log, so the next attempt finds it gone.
       case 'expired':
         return 'try-again';
       default:

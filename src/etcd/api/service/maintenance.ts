@@ -196,7 +196,9 @@ export class MaintenanceService {
   }
 }
 
-/** Reads a snapshot again, after the thread that had its checksum has failed. */
+/**
+ * Reads a snapshot again to hash it, after the thread that was computing its checksum has failed.
+ */
 async function checksumOf({ chunks }: SnapshotSource): Promise<Uint8Array> {
   const hash = createHash('sha256');
   for await (const chunk of chunks) hash.update(chunk);

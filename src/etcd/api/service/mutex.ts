@@ -64,7 +64,10 @@ type Place = {
   readonly oldest: number | undefined;
 };
 
-/** With `writesAgain`, a repeated call shows that the key is in use; see abandoned-keys.ts. */
+/**
+ * With `writesAgain`, a repeated call writes the key again, to show that it is in use; see
+ * abandoned-keys.ts.
+ */
 async function takePlace(
   client: LocalClient,
   { key, lease, prefix }: { key: Uint8Array; lease: bigint; prefix: Uint8Array },

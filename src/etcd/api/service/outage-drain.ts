@@ -22,21 +22,23 @@ export type OutageDrainOptions = {
 };
 
 /**
- * `/readyz` has not passed since the fault began, so clients need wait no longer for their load
- * balancer. These heartbeats only allow for the late timer of a peer that is about to campaign.
+ * `/readyz` has been failing since the fault began, so load balancers have had their time, and
+ * clients need not wait for them. These heartbeats only allow for a peer whose election timer is
+ * late.
  */
 const UNREADY_HEARTBEATS = 2;
 /**
- * A client may reconnect to this member, so dismissals repeat: often while load balancers catch up,
- * and then rarely, because a client that names this member comes back each time.
+ * A client may reconnect to this member, so the GOAWAY is repeated: often at first, while load
+ * balancers catch up, and then rarely, because a client that is configured with this member's
+ * address comes back each time.
  */
 const REPEAT = { soonMs: 1_000, soonTimes: 5, laterMs: 5_000 };
 
 /**
- * `--drain-when-unhealthy`: sends clients elsewhere while this member has an outage and there is
- * evidence that another member serves. Otherwise they stay, as on etcd: they would find nothing
- * better, and reconnecting costs them their streams and a login. The ports stay open, and calls
- * that need no quorum are served throughout.
+ * Implements `--drain-when-unhealthy`. It sends clients elsewhere while this member has an outage
+ * and there is evidence that another member serves. Without such evidence they stay, as on etcd,
+ * because they would find nothing better, and reconnecting costs them their streams and a login.
+ * The ports stay open, and calls that need no quorum are served throughout.
  */
 export class OutageDrain {
   readonly #options: OutageDrainOptions;
@@ -72,8 +74,10 @@ export class OutageDrain {
   }
 
   /**
-   * A learner has no clients to send away, and does not hear of elections. A damaged leader hands
-   * over first, because its refusals would also hit the lease renewals that the others forward.
+   * The outage that calls for a drain. A learner has none, because it has no clients to send away
+   * and does not hear of elections. A damaged leader has none until it has handed over the
+   * leadership, because its refusals would also hit the lease renewals that the other members
+   * forward.
    */
   get outage(): Outage | undefined {
     const { isLearner, leader, memberId, health } = this.#options.consensus;
@@ -112,7 +116,10 @@ export class OutageDrain {
     else this.#drain(reason, evidence);
   }
 
-  /** This begins before the outage does, so that it delays no drain. */
+  /**
+   * Evidence is gathered as soon as the member is in doubt, so that it is ready when the outage
+   * begins.
+   */
   #gatherEvidence(): void {
     const { consensus, askVoters, clock, electionTimeoutMs } = this.#options;
     const { isInDoubt, missedCommits } = consensus.health;

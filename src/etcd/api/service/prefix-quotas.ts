@@ -27,20 +27,28 @@ type PrefixQuotasParts = {
   readonly log: Log;
 };
 
-/** What a member knows of a prefix besides its counts. It outlasts a snapshot. */
+/**
+ * What a member knows of a prefix besides its counts. Unlike the counts, it survives a snapshot.
+ */
 type Standing = { level: Level; isHistoryLimited: boolean; refusals: number };
 
-/** Each level with the share of the size at which it begins, from the top. */
+/** The levels of usage, from the highest, each with the share of the quota at which it begins. */
 const levels = [
   { share: 1, severity: 'warn', message: 'a prefix has reached its quota' },
   { share: nearlyFullShare, severity: 'warn', message: 'a prefix is near its quota' },
   { share: 0, severity: 'info', message: 'a prefix has room in its quota again' },
 ] as const;
 type Level = (typeof levels)[number];
-/** A level ends only this far below its share: a full prefix crosses its size all the time. */
+/**
+ * A level ends only this far below its share, because the usage of a full prefix keeps crossing its
+ * quota.
+ */
 const levelMargin = 0.02;
 
-/** The declared quotas on this member: it has the store count them, and reports how they stand. */
+/**
+ * The prefix quotas that are declared on this member. It makes the store count their usage, and
+ * reports their state.
+ */
 export class PrefixQuotas {
   /** Why the file was not loaded; empty if it was. */
   fileError = '';
@@ -100,7 +108,7 @@ export class PrefixQuotas {
     return this.#shareOf(this.#parts.storeBytes());
   }
 
-  /** False if no prefix is full, limited for its history, or in doubt. */
+  /** False if no prefix is full, is limited for its history, or is in doubt (see `isInDoubt`). */
   get mayRefuse(): boolean {
     const { usage } = this;
     if (usage === undefined) return false;
@@ -114,7 +122,10 @@ export class PrefixQuotas {
     return this.#isScanning && this.#isNearlyFull;
   }
 
-  /** Whether the end of its scan may show that the prefix is limited for its history. */
+  /**
+   * True while the prefix is still being counted in a nearly full store, so that it may yet turn
+   * out to be limited for its history.
+   */
   isInDoubt({ scan }: PrefixCount): boolean {
     return !scan.isComplete && this.#isNearlyFull;
   }
@@ -123,7 +134,10 @@ export class PrefixQuotas {
     return this.#hasNeighbors && this.#storeShare > historyLimit.firstShare;
   }
 
-  /** A neighbor that only warns needs the protection as much as any other. */
+  /**
+   * Whether there are other prefixes to protect. A prefix whose quota only warns needs that
+   * protection as much as any other.
+   */
   get #hasNeighbors(): boolean {
     return this.#enforced > 0 && this.#quotas.length >= historyLimit.prefixesMin;
   }
@@ -147,13 +161,16 @@ export class PrefixQuotas {
     return historyLimitStart(this.#shareOf(history.bytes + historyPadding.bytes), this.#enforced);
   }
 
-  /** False once the renewals of a limited prefix would bring the limit on others with far less. */
+  /**
+   * False once the store is so full that further small writes to a limited prefix would get other
+   * prefixes limited, which have far less history.
+   */
   hasRoomForRenewals(count: PrefixCount): boolean {
     const { marginShare, lastShare } = historyLimit;
     return this.#storeShare <= Math.min(this.#limitStartOf(count) + marginShare, lastShare);
   }
 
-  /** Whether the prefix may not add history now. It notes and logs a change. */
+  /** Whether the prefix may not add history now. If that has changed, it is recorded and logged. */
   isHistoryLimited(count: PrefixCount): boolean {
     const { quota, history } = count;
     const { log } = this.#parts;
@@ -241,7 +258,8 @@ export class PrefixQuotas {
     await pace.rest();
     const store = this.#parts.store();
     if (store.ahead.isWorthwhile) await store.ahead.query(count.scan, limits.slowGetKeysMax);
-    // Reads see the state before a long entry, whose changes are counted as it makes them.
+    // A long entry's changes are counted as it makes them, but a scan would still read the state
+    // before that entry. So the scan waits.
     while (store.longWrite !== undefined) await store.longWrite;
     const isCurrent = store === this.#parts.store() && this.usage?.find(count.key) === count;
     if (isCurrent) store.advanceScan(count.scan, this.#parts.clock);

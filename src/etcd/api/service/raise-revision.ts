@@ -5,7 +5,10 @@ import type { RaiseRevisionRequest } from '../../../proto/generated/etcdtspb.ts'
 import type { Answer } from '../../consensus/consensus.ts';
 import type { Access, ServiceCall } from './access.ts';
 
-/** The caller must know that all members are 0.10 or later, because the entry stops any other. */
+/**
+ * The caller must make sure that all members run 0.10 or later, because this entry stops any other
+ * member.
+ */
 export async function raiseRevision(
   { revision }: RaiseRevisionRequest,
   call: ServiceCall,

@@ -14,14 +14,15 @@ import { checkRange } from './txn-check.ts';
 /** etcd's first page size. Later pages adapt to between half and twice the request size limit. */
 const FIRST_PAGE_KEYS = 10;
 /**
- * One read covers several pages, up to about this size. It is then long enough to prefetch in large
- * steps and to use a read thread, and it is all that a client that stops reading leaves in memory.
+ * One read covers several pages, up to about this size. Such a read is long enough to prefetch in
+ * large steps and to use a read thread. It is also the most that a client that stops reading leaves
+ * in memory.
  */
 const READ_BYTES = 8 * 1024 * 1024;
 
 export type PageSource = {
   range(request: RangeRequest & RangeQuery): Promise<RangeResult>;
-  /** Is told how many more reads etcd makes for what `result` covers, so that the metrics agree. */
+  /** Reports how many more reads etcd would make for `result`, so that the metrics match etcd's. */
   spared(result: RangeResult, reads: number): void;
 };
 
@@ -73,7 +74,8 @@ async function* inKeyOrder(
   let pageKeys = FIRST_PAGE_KEYS;
   let headerRevision: number | undefined;
   for (let [rest, readKeys] = [request, 0]; ; ) {
-    // A page is sent only with a key behind it, because the last page must not be empty.
+    // A page is sent only once a key after it has been read, because the last page must not be
+    // empty.
     const enough = { entries: pageKeys - length + 1, bytes: readBytes };
     const read = await source.range({ ...rest, enough });
     headerRevision ??= read.revision;

@@ -73,7 +73,9 @@ export class ReplicaService {
     return this.#answer();
   }
 
-  /** Nothing is awaited between the check and the proposals, so they enter the log together. */
+  /**
+   * Nothing is awaited between the check and the proposals, so the changes enter the log together.
+   */
   async changeUsers({ authRevision, changes }: ChangeUsersRequest, call: ServiceCall) {
     const { access, auth, consensus, store } = this.#options;
     if (changes.length > limits.replay.stepsMax) throw new EtcdError('TooManyOps');
@@ -100,7 +102,10 @@ export class ReplicaService {
     return this.#answer();
   }
 
-  /** The hold only spares a promotion its retries: the applier does not know of it. */
+  /**
+   * Waits while a promotion holds off the follower. The hold only saves the promotion some retries.
+   * Correctness does not depend on it, and the applier does not enforce it.
+   */
   async #waitForHold(steps: readonly Step[], { signal }: ServiceCall): Promise<void> {
     const { role, clock } = this.#options;
     if (steps.some(({ hold }) => hold) || !steps.some((one) => one.revision ?? one.leases)) return;

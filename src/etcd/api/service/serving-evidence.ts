@@ -1,15 +1,15 @@
 import type { Clock } from '../../../base/clock.ts';
 
-/** The times below are in election timeouts. */
+/** How long the evidence must span. This and the times below are in election timeouts. */
 const SPAN = 0.75;
-/** A drain begins only on fresh evidence. It then outlasts a few lost or late answers. */
+/** A drain begins only on fresh evidence, and then survives a few lost or late answers. */
 const EXPIRY = { toBegin: 1, toContinue: 3 };
 
 /**
- * What a member that cannot serve has learned about the others. One piece of evidence is not
- * enough: when a quorum returns, the others may serve a moment before this member does, and a
- * paused member answers old questions all at once. So the pieces must span most of an election
- * timeout.
+ * What a member that cannot serve has learned about the other members. One piece of evidence is not
+ * enough. When a quorum returns, the others may serve a moment before this member does, and a
+ * paused member answers old questions all at once. So the pieces of evidence must span most of an
+ * election timeout.
  */
 export class ServingEvidence {
   readonly #clock: Pick<Clock, 'monotonicMs'>;

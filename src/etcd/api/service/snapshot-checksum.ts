@@ -4,7 +4,10 @@ import type { ThreadSlot } from '../../scheduling/threads.ts';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** Hashes each batch and gives it back. Without one, it returns the SHA-256 of them all. */
+/**
+ * Hashes each batch and returns its buffer. Called without a batch, it returns the SHA-256 of all
+ * batches.
+ */
 export const checksumTask: Task<Bytes | undefined, Bytes> = {
   name: 'checksum',
   begin: () => {

@@ -38,7 +38,8 @@ export class WatchService {
       auth.checkPermitted(info, 'read', key, range.rangeEnd);
       return undefined;
     } catch (error) {
-      // A token could not be checked without a leader. A client repeats a stream, but not a watch.
+      // Without a leader the token could not be checked. Fail the whole stream, because a client
+      // retries a failed stream, but not a refused watch.
       if (!(error instanceof EtcdError) || error.code === Code.unavailable) throw error;
       return error;
     }

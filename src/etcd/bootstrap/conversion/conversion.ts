@@ -142,7 +142,10 @@ function isEmptyDatabase(path: string): Promise<boolean> {
   return withBbolt(path, (file) => positionOf(file).index === 0 && file.last('key') === undefined);
 }
 
-/** A Go tool may create a database where it finds none, and a copy of that would hold no data. */
+/**
+ * Removes an empty database that a Go tool may have created because it found none. A backup of that
+ * file would hold no data.
+ */
 async function removeEmptyDatabase({ dir, disk, log }: ConversionOptions): Promise<void> {
   if (!(await isEmptyDatabase(dir.etcdDatabase).catch(() => false))) return;
   await keepEtcdOut(disk, dir);
@@ -194,7 +197,8 @@ function tellWayBack(
 }
 
 /**
- * Describes the new state, since etcd's last writes, such as its version, may be only in its log.
+ * Reads these facts from the new state, because etcd's last writes, such as its cluster version,
+ * may be only in its log and not in its database.
  */
 async function converted({ dir, disk, log }: ConversionOptions): Promise<Converted> {
   if (!(await dir.hasState(disk))) return { members: 0, clusterVersion: undefined };

@@ -39,9 +39,10 @@ type LogSource = {
 };
 
 /**
- * Corrects the member list in a stopped etcd's database the way etcd 3.5 finds it at a start: from
- * its newest snapshot file and the log after it (see membership/roster.ts). A restored directory
- * gets the same whatever its version, because etcdctl 3.4 puts no members into the database.
+ * Corrects the member list in a stopped etcd's database to what etcd 3.5 would find at a start,
+ * from its newest snapshot file and the log after it (see membership/roster.ts). A restored
+ * directory is corrected in the same way whatever its version, because etcdctl 3.4 puts no members
+ * into the database.
  */
 export async function repairMembers(source: LogSource, backend: Store): Promise<void> {
   const { walDir, log } = source;

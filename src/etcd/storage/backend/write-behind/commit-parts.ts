@@ -3,16 +3,17 @@ import { buckets, type ChangeRef, type Changes, derivedBuckets, type ReadTxn } f
 import { ChunkPool, PendingWrites } from './pending-writes.ts';
 
 /*
- * A large commit is several of lmdb's transactions, because lmdb keeps a copy of every page that a
- * transaction changes in memory, in a list whose upkeep grows with the square of its length:
+ * A large commit is split into several lmdb transactions. lmdb keeps a copy of every page that a
+ * transaction changes in memory, in a list whose upkeep grows with the square of its length. The
+ * parts are filled in this order:
  *
  *   history, in the order of writing │ derived buckets, in key order │ all other buckets
  *
- * Key order keeps the changes of one page in one part. Only the last part has other buckets, so the
- * state between parts is the last whole one, with more history and with derived buckets that are
- * half changed. A mark in the bucket `local` says so. Its value is the whole state's last history
- * key, from which `etcd-ts db surgery` can bring that state back. A member never opens a marked
- * state, because checkpoints are taken only of whole ones.
+ * Key order keeps the changes of one page in one part. Only the last part changes the other
+ * buckets. So between two parts, the store holds the last whole state, plus some more history and
+ * half-changed derived buckets. A mark in the bucket `local` records that the store is partial. Its
+ * value is the last history key of the whole state, from which `etcd-ts db surgery` can bring that
+ * state back. A member never opens a marked state, because only whole states are checkpointed.
  */
 export const partialKey = Buffer.from('partial');
 
