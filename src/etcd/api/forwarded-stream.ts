@@ -1,6 +1,6 @@
 import type { Call, RpcStream } from '../transport/rpc.ts';
 
-/** The call of a stream that can also be ended from outside its handler. */
+/** Copies a call with another signal, so that its stream can be ended from outside the handler. */
 function withSignal(call: Call, signal: AbortSignal): Call {
   const {
     viaGateway,
@@ -82,7 +82,7 @@ export class ForwardedStream implements RpcStream {
 
 /** A stream that reports its end and can be ended from outside its handler. */
 export class AbortableStream extends ForwardedStream {
-  /** For the handler. It is also aborted by `abort`. */
+  /** The call to give to the handler. `abort` aborts its signal too. */
   readonly call: Call;
   readonly #onOver: () => void;
   readonly #controller = new AbortController();

@@ -51,7 +51,7 @@ export class ObservedCalls {
     reply: Reply,
     serve: (request: T, call: Call, reply: Reply) => Result,
   ): Result {
-    // The audit log has a read only if it is refused, which takes authentication.
+    // A read is audited only if it is refused, which can happen only with authentication enabled.
     if (method === 'Range' && !this.traffic.isOn && !this.#access.isEnabled) {
       return serve(request, call, reply);
     }
@@ -85,7 +85,7 @@ class ObservedReply implements Reply, EndedCall {
   tookMs = 0;
   error: unknown;
   response = emptyBytes;
-  /** The response's header field is at `#headerAt` of this. */
+  /** A buffer that has the response's header field at `#headerAt`. */
   #head = emptyBytes;
   #headerAt = 0;
   readonly #plan: Plan;
@@ -106,7 +106,8 @@ class ObservedReply implements Reply, EndedCall {
     this.#plan = planOf(method, request);
     this.request = this.#plan === undefined ? request : undefined;
     this.bytesIn = bytesIn;
-    // Asked now, because the call itself may end its token, as a change of the password does.
+    // The client is identified before the call runs, because the call may invalidate its own token,
+    // as a password change does.
     this.client = calls.clientOf(call);
     this.#startedMs = calls.clock.monotonicMs();
     this.#calls = calls;
@@ -182,7 +183,7 @@ export class ObservedStream {
     this.#call = call;
   }
 
-  /** A user is remembered, because a stream may outlive its token. */
+  /** The user is remembered, because a stream may outlive its token. */
   get client(): Client {
     return this.#client ?? this.#identify();
   }
@@ -211,7 +212,10 @@ export class ObservedStream {
     if (traffic.isOn) traffic.sent(this.client, bytes);
   }
 
-  /** Noted even while nothing is counted, because most watches are older than a look at them. */
+  /**
+   * The client is noted even while `top` is off, because most watches begin before anyone runs
+   * `top`.
+   */
   watches(stream: WatchStream): void {
     this.#calls.traffic.holders.watches(stream, this.#identify());
   }

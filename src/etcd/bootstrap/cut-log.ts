@@ -1,4 +1,4 @@
-/** Ends a member's log at its first hole, as a disk that lies about syncs leaves one. */
+/** Cuts a member's log at its first hole. A disk that lies about syncs can leave such a hole. */
 import { rm, truncate } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { LogHole } from '../../base/reports/exit-reason.ts';
@@ -13,9 +13,10 @@ import { Wal } from '../storage/wal/wal.ts';
 import { readTail } from './conversion/replay-log.ts';
 
 /**
- * Returns what is lost, or undefined if there is no hole. The caller must have a copy of the log.
- * Only the part that a start would read counts, from the store's applied index on. The records
- * behind a hole may be intact, but applying them would skip writes. A crash leaves the same hole.
+ * Returns a description of what is lost, or undefined if there is no hole. The caller must have a
+ * copy of the log. Only the part that a start would read is checked, which begins at the store's
+ * applied index. The records after a hole may be intact, but applying them would skip writes. A
+ * crash during the cut leaves the same hole, so the cut can be repeated.
  */
 export async function cutLog(wal: string, applied: Applied): Promise<string | undefined> {
   const read = () => readTail(wal, applied, nodeDisk);
@@ -29,7 +30,7 @@ export async function cutLog(wal: string, applied: Applied): Promise<string | un
   if (hole === undefined) return undefined;
   const names = segmentsAmong(await nodeDisk.list(wal)).map(({ name }) => name);
   const at = names.indexOf(basename(hole.path));
-  // A segment that has lost its first record has no header, and goes as a whole.
+  // A segment that has lost its first record has no header, so the whole segment is removed.
   const gone = names.slice(hole.offset === 0 ? at : at + 1);
   for (const name of gone.reverse()) await rm(join(wal, name));
   await nodeDisk.syncDir(wal);
@@ -41,7 +42,10 @@ export async function cutLog(wal: string, applied: Applied): Promise<string | un
   return `every entry after index ${last}; the hole is in ${names[at]} at offset ${hole.offset}`;
 }
 
-/** Adds to the error of a start what `cutLog` would keep, which the operator lists as a copy. */
+/**
+ * If a start failed because of a hole in the log, adds to the error the position up to which
+ * `cutLog` would keep the log. The operator lists that part as a copy that it can recover from.
+ */
 export async function withLogHole(
   error: unknown,
   { dir, disk }: { readonly dir: { readonly wal: string }; readonly disk: Disk },
@@ -50,9 +54,10 @@ export async function withLogHole(
 ): Promise<unknown> {
   const hole = causesOf(error).find((one) => one instanceof WalCorruptError);
   if (hole === undefined) return error;
-  // A start may meet the hole while it reads only the markers, and has then seen no entry.
+  // The start may have met the hole while it read only the snapshot markers. That error names no
+  // last good entry, so the log is read again.
   const again = await Wal.read(dir.wal, applied, disk).catch((second: unknown) => second);
-  // A hole in a segment before the applied index leaves no entry that the store lacks.
+  // If the hole is in a segment before the applied index, a cut keeps only what the store has.
   const isReached = again instanceof WalCorruptError && again.path === hole.path;
   const { term, index } = (isReached && again.lastGood) || applied;
   const logHole: LogHole = { term, index, appliedIndex: applied.index, revision };

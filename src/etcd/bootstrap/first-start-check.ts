@@ -25,9 +25,10 @@ export function hasSeenNoLeader(
 }
 
 /**
- * Returns why a member whose log has seen no leader must not join, based on one peer's answer;
- * undefined if that peer has no record of it running before. Taking part could mean voting twice in
- * a term, forgetting acknowledged entries, or applying the log to a different state.
+ * Uses one peer's answer to decide whether a member whose log has seen no leader may join. Returns
+ * the reason to refuse, or undefined if the peer has no record of an earlier run of the member. A
+ * member that ran before and lost its data could vote twice in a term, forget acknowledged entries,
+ * or apply the log to a different state.
  */
 export function earlierRunRefusal(
   claimed: ClaimedIdentity,

@@ -9,16 +9,20 @@ import { nodeDisk } from '../storage/file-system/node-disk.ts';
 import { volumeSpace } from '../storage/file-system/volume-space.ts';
 import { Wal } from '../storage/wal/wal.ts';
 
-/** The file in `member` that holds the word of the last forced start. */
+/**
+ * The file in `member` that holds the WORD of the last start with `--force-new-cluster-once=WORD`.
+ */
 const tokenFileName = 'forced-new-cluster';
 const spareBytes = 32 * 1024 * 1024;
 const wordPattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
 /**
  * Decides whether this start forces a new cluster. `--force-new-cluster-once=WORD` acts only on the
- * first start with that word, so the flag may stay set. The old data is copied first. A crash
- * leaves a partial copy (made again), a complete copy (kept), or a forced log without the note.
- * Forcing that again is harmless, because no member can have joined one that never served.
+ * first start with that word, so the flag may stay set. The old data is copied first.
+ *
+ * After a crash, a partial copy is made again and a complete copy is kept. A crash can also leave a
+ * log that is forced while the word is not yet recorded. Forcing that log again is harmless,
+ * because the new cluster never served and so no member can have joined it.
  */
 export async function shouldForceNewCluster(
   dir: DataDir,
@@ -68,7 +72,7 @@ async function keepCopy(dir: DataDir, kept: string): Promise<void> {
     );
   }
   const member = join(begun, 'member');
-  // Lock files are not copied: opening one a second time drops the lock.
+  // Lock files are not copied, because opening a lock file a second time drops the lock.
   await copyFolder(memberOf(dir), member, ['lock', 'wal.lock', tokenFileName]);
   if (isLogElsewhere) await copyFolder(dir.wal, join(member, 'wal'));
   await syncFolder(begun);

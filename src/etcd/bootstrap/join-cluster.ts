@@ -82,7 +82,9 @@ export async function joinIdentity(config: Config, log: Log, ask: PeerQueries): 
   return { memberId: self.id, clusterId, members, firstRevision };
 }
 
-/** Advice for member lists that differ. An existing member needs no MemberAdd. */
+/**
+ * Returns advice for when `--initial-cluster` and the cluster have different numbers of members.
+ */
 function unequalAdvice(
   self: Member | undefined,
   expected: readonly string[],
@@ -90,7 +92,7 @@ function unequalAdvice(
   dataDir: string,
 ): string {
   if (self === undefined) return 'add this member with MemberAdd first';
-  // A corrected list would only lead to this refusal.
+  // The member has served before, so it would be refused even with a corrected list.
   if (self.clientUrls.length > 0) return alreadyBootstrapped(self.id, dataDir).message;
   const unknown = expected.filter((urls) => !actual.includes(urls));
   const absent = actual.filter((urls) => !expected.includes(urls));
@@ -146,7 +148,10 @@ export async function checkVersions(
   }
 }
 
-/** Such servers stop at the entry that publishes our client URLs. 3.0 means "not known yet". */
+/**
+ * Servers before 3.5 stop at the entry that publishes our client URLs. The cluster version 3.0 only
+ * means "not known yet".
+ */
 function isOfOldEtcd(version: EtcdVersion): boolean {
   const isKnown = compareVersions(version, oldestClusterVersion) > 0;
   return isKnown && compareVersions(version, oldestPeerVersion) < 0;
@@ -169,7 +174,7 @@ async function clusterVersions(
   return versions.filter((version) => version !== undefined);
 }
 
-/** The answer is linearizable, so the first one counts. */
+/** Peers answer with a linearizable read, so the first answer is enough. */
 async function isDowngrading(
   members: readonly Member[],
   log: Log,

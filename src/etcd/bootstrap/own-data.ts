@@ -18,8 +18,9 @@ type StartedMember = {
 };
 
 /**
- * A closed port refuses at once, but a proxy in front of it may stay silent. A joining member waits
- * less: it has no data that could be a copy, and its peers have just said that it never served.
+ * How long to wait for an answer at the member's own peer URL. A closed port refuses at once, but a
+ * proxy in front of the port may stay silent. A joining member waits less, because it has no data
+ * that could be a copy, and its peers have just said that it never served.
  */
 const ASK_TIMEOUT_MS = { joining: 250, otherwise: 1_000 } as const;
 
@@ -50,7 +51,7 @@ function ownerOfCopy(started: StartedMember): string | undefined {
   const isAdvertised = ({ peerUrls }: Member): boolean =>
     peerUrls.some((url) => advertisePeerUrls.includes(url));
   const self = members.find(({ id }) => id === memberId);
-  // A member that kept its name may have been given another's former address.
+  // If the name matches, the member may only have been given another member's former address.
   if (self === undefined || self.name === name || isAdvertised(self)) return undefined;
   const owner = members.find(isAdvertised);
   if (owner === undefined) return undefined;

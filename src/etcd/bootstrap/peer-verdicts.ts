@@ -15,15 +15,17 @@ import {
 export type PeerReport = FetchedMembers & { readonly isCurrent?: boolean };
 
 /**
- * Combines the peers' answers about a starting member. One peer of its own cluster is enough to
- * prove that it ran before. Proving that it belongs to another cluster, or another incarnation of
- * this one, takes enough peers to leave it no quorum: one misconfigured member must not keep the
- * others from forming their cluster.
+ * Combines the peers' answers about a starting member.
  *
- * A member whose log has seen no leader is accepted as new in two cases. Before any election, the
- * logs of a quorum, its own included, must show that none took place. Afterwards, a peer that
- * follows a leader must confirm it. Other peers may be out of date, and trusting them could lose
- * entries that this member had acknowledged.
+ * One peer of the member's own cluster is enough to prove that the member ran before. More peers
+ * are needed to prove that it belongs to another cluster, or to a cluster with the same ids and
+ * other data: so many that the rest cannot form a quorum with it. Otherwise one misconfigured
+ * member could keep the others from forming their cluster.
+ *
+ * A member whose log has seen no leader is accepted as new in two cases. Either the logs of a
+ * quorum, its own included, show that no election has taken place. Or there was an election, and a
+ * peer that follows a leader confirms that the member never ran. Other peers may be out of date,
+ * and trusting them could lose entries that this member had acknowledged.
  */
 export class PeerVerdicts {
   readonly #claimed: ClaimedIdentity;
@@ -46,7 +48,7 @@ export class PeerVerdicts {
     return agreeing.length >= this.#needed;
   }
 
-  /** True if only a peer that follows a leader can settle the question. */
+  /** True if only a peer that follows a leader can confirm that the member is new. */
   get needsCurrent(): boolean {
     return this.#hasSeenNoLeader && this.#hasFormed;
   }
@@ -100,7 +102,7 @@ export class PeerVerdicts {
     const { memberId, members, dataDir } = this.#claimed;
     const problem = earlierRunRefusal(this.#claimed, said);
     if (problem !== undefined || !this.#hasFormed) return problem;
-    // No leader can have been elected without this member's vote.
+    // In so small a cluster every quorum includes this member, so it has voted before.
     return members.length - 1 <= this.#needed ? alreadyBootstrapped(memberId, dataDir) : undefined;
   }
 

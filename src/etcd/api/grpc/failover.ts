@@ -3,8 +3,8 @@ import type { FailoverService } from '../service/failover.ts';
 import type { ResponseHeader } from './response-header.ts';
 
 /**
- * Streams the member's state. While the client is not reading, only the newest report is kept and
- * is sent when it reads again, because only the current state matters.
+ * Streams reports of the member's state. While the client is not reading, only the newest report is
+ * kept, because only the current state matters. It is sent when the client reads again.
  */
 export function serveObserve(
   stream: RpcStream,

@@ -43,7 +43,8 @@ export async function serveRangeStream(
     stream.writeInChunks(rangeStreamResponse(page));
   };
   for await (const { pages, last } of rangeInPages(request, source, parts.pageBytesTarget)) {
-    // All pages of a read go to the stream at once, because there the memory account sees them.
+    // All pages of a read are written at once, because the memory account counts them only once
+    // they are in the stream.
     for (const page of pages) send(page);
     if (last === undefined) await stream.drained();
     else send([parts.header.prepend({ ...last, body: emptyBytes }), ...rangeBody(last)]);

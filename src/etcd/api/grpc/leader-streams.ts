@@ -11,7 +11,10 @@ export type LeaderStreamsOptions = {
   readonly drainsWhenUnhealthy?: boolean;
 };
 
-/** Reconnecting a stream is expensive, so it outlasts this many election timeouts without a leader. */
+/**
+ * Streams are ended only after this many election timeouts without a leader, because reconnecting
+ * them is expensive.
+ */
 const CHECKS_WITHOUT_LEADER_MAX = 3;
 
 export function requiresLeader(call: Call): boolean {
@@ -19,8 +22,9 @@ export function requiresLeader(call: Call): boolean {
 }
 
 /**
- * Ends streams that would stay silent without a leader: those whose client asks for that, and with
- * `--drain-when-unhealthy` all that follow the cluster.
+ * Ends streams that would stay silent while there is no leader. These are the streams whose client
+ * has set `hasleader`. With `--drain-when-unhealthy` they are also all streams that report changes
+ * of the cluster, such as watches.
  */
 export class LeaderStreams {
   readonly #options: LeaderStreamsOptions;
@@ -38,7 +42,8 @@ export class LeaderStreams {
     const isDrained = followsCluster && drainsWhenUnhealthy;
     const { refusal } = consensus;
     if (isDrained && refusal !== undefined) {
-      // A Lock has written its key by the time that it watches, so that call has begun.
+      // A Lock call has already written its key when it opens its inner watch, so that call must
+      // not be reported as refused.
       throw call.isInner === true ? new OutageError(refusal.outage, 'ended') : refusal;
     }
     const needsLeader = requiresLeader(call);
@@ -71,7 +76,9 @@ export class LeaderStreams {
     for (const [stream, { needsLeader }] of this.#open) if (needsLeader) stream.abort(error);
   }
 
-  /** The error is not `no leader`, on which etcd's client gives a watch up for good. */
+  /**
+   * The error is not `no leader`, because etcd's client gives up a watch for good on that error.
+   */
   #checkDrain(): void {
     const { refusal } = this.#options.consensus;
     if (refusal === undefined) return;

@@ -1,7 +1,7 @@
 /**
- * The decoder accepts a field as soon as it is in proto/, so a forgetful server would answer as
- * if it were not set. Every field of a request must therefore be listed here, or the code does not
- * compile. These are only types: no program loads this file.
+ * The decoder accepts a field as soon as it is in proto/. If the server forgot to implement the
+ * field, it would answer as if the field were not set. Every field of a request must therefore be
+ * listed here, or the code does not compile. These are only types: no program loads this file.
  */
 import type { RequestField } from '../../../proto/generated/request-fields.ts';
 
@@ -132,7 +132,7 @@ type HandledOrRefused = {
   Promotion: 'revision' | 'leaseSum' | 'atMs' | 'isForced' | 'requestId';
 };
 
-/** These have no effect, and etcd's have none there either. */
+/** These fields have no effect, here or in etcd. */
 type Ignored = {
   /** The applier overwrites it. */
   Promotion: 'bumpedRevision';

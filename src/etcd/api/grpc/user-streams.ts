@@ -8,13 +8,16 @@ import { AbortableStream } from '../forwarded-stream.ts';
 import { type Access, tokenOf } from '../service/access.ts';
 
 const CHECK_MS = 1_000;
-/** A client that keeps opening watches must not keep its stream for good. */
+/**
+ * The failure of a stream is put off for at most this many checks (see `beforeFailure`). Otherwise
+ * a client that keeps opening watches could keep its stream forever.
+ */
 const DELAYS_MAX = 10;
 
 /**
- * Ends the streams of a deleted user or a revoked certificate, and those whose token came from a
- * password that has changed. etcd leaves them open. No data is sent on one once this member has
- * applied the change, and it fails at the next check.
+ * Ends a stream when its user is deleted, its certificate is revoked, or the password that its
+ * token came from is changed. etcd leaves such streams open. Once this member has applied the
+ * change, no more data is sent on the stream, and the stream fails at the next check.
  */
 export class UserStreams {
   readonly #access: Access;
@@ -27,7 +30,7 @@ export class UserStreams {
     this.#clock = clock;
   }
 
-  /** Undefined for a call that can have no user. */
+  /** Wraps a stream. Returns undefined if the call cannot have a user. */
   bind(stream: RpcStream, call: Call): UserStream | undefined {
     const mayHaveUser = this.#access.isEnabled || call.certificate !== undefined;
     if (!mayHaveUser || call.signal.aborted) return undefined;
@@ -47,7 +50,7 @@ export class UserStreams {
   }
 }
 
-/** Its token may expire later, which ends no stream. */
+/** The user of a stream. The stream goes on when the user's token expires. */
 type Login = {
   readonly name: string;
   /** An auth revision at which the user existed. */
@@ -58,9 +61,10 @@ type Login = {
 
 export class UserStream extends AbortableStream {
   /**
-   * Set by a handler that asks `isCutOff` itself before it sends data; its writes are not dropped.
-   * It is called before the stream fails, and returns true if it has sent something. The failure
-   * then waits for the next check, because etcd's Go client drops unread messages when it comes.
+   * A handler sets this if it checks `isCutOff` itself before it sends data. The writes of such a
+   * handler are not dropped. The function is called before the stream fails, and returns true if it
+   * has sent something. The failure then waits for the next check, because etcd's Go client drops
+   * its unread messages when a stream fails.
    */
   beforeFailure: ((reason: LoginEnd) => boolean) | undefined;
   readonly #access: Access;
@@ -109,7 +113,7 @@ export class UserStream extends AbortableStream {
     this.abort(endedFor(this.#ended, error, { user: this.#login?.name }));
   }
 
-  /** Once true, it stays so. */
+  /** Whether the user has lost the right to this stream. Once true, it stays true. */
   isCutOff(): boolean {
     if (this.#ended === undefined && this.#access.isEnabled) {
       if (this.#login === undefined) this.#identify();
@@ -118,7 +122,10 @@ export class UserStream extends AbortableStream {
     return this.#ended !== undefined;
   }
 
-  /** The hashes are compared, because a snapshot from the leader may have brought the change. */
+  /**
+   * Compares the password hashes, because a change may have come in a snapshot from the leader and
+   * not as an entry.
+   */
   #endOf({ name, revision, password }: Login): LoginEnd | undefined {
     if (revision === this.#access.revision) return undefined;
     if (!this.#access.hasUserSince(name, revision)) return 'user-deleted';
@@ -132,7 +139,10 @@ export class UserStream extends AbortableStream {
     return this.beforeFailure === undefined && this.isCutOff();
   }
 
-  /** A token that must be verified or waited for names its user only later. */
+  /**
+   * Tries to find the stream's user. It is tried again later if the token is not yet verified or
+   * has not reached this member.
+   */
   #identify(): void {
     const { revision, isEnabled } = this.#access;
     const name = isEnabled ? this.#access.userOf(this.call) : undefined;

@@ -74,7 +74,10 @@ class WatchRequests {
   readonly #service: WatchService;
   readonly #call: Call;
   readonly #observed: ObservedStream;
-  /** Whether the stream began while authentication was disabled, so that it could get no token. */
+  /**
+   * True if the stream began while authentication was disabled, so its client could not have a
+   * token.
+   */
   readonly #predatesAuth: boolean;
   #waiting: WatchRequest[] = [];
   #isAsking = false;
@@ -144,8 +147,9 @@ function canReopen(call: Call): boolean {
 }
 
 /**
- * A stream's credentials are fixed when it opens, so etcd refuses all further watches on this one.
- * After UNAVAILABLE, a client logs in, opens another stream and resumes its watches there.
+ * A stream's credentials are fixed when it opens, so etcd refuses all further watches on a stream
+ * that is older than authentication. After UNAVAILABLE, a client logs in, opens another stream and
+ * resumes its watches there.
  */
 function reopenWithCredentials(): StatusError {
   const message = 'etcdserver: authentication was enabled, open a new watch stream';

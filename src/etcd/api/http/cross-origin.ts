@@ -24,9 +24,9 @@ export function crossOriginHeaders(
 }
 
 /**
- * Whether the request comes from a page that is neither allowed nor this member's own. A browser
- * applies no CORS headers to a WebSocket, and sends a plain POST before it looks at them. So the
- * server has to refuse both.
+ * Whether the request comes from a web page that is neither allowed nor this member's own. The
+ * server itself has to refuse such a request, because a browser applies no CORS headers to a
+ * WebSocket, and sends a plain POST before it looks at those headers.
  */
 export function isForeignOrigin(
   allowedOrigins: readonly string[],

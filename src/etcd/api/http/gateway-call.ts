@@ -18,7 +18,9 @@ const timeoutUnitNanoseconds: Readonly<Record<string, bigint>> = {
 /** The longest delay that Node's timers support; a later deadline gets no timer. */
 const timerMsMax = 2 ** 31 - 1;
 
-/** The calls of a connection share its addresses, so that each need not build and hash the text. */
+/**
+ * The addresses of each connection, cached so that each call need not build and hash the strings.
+ */
 const addresses = new WeakMap<Duplex, SocketAddresses>();
 
 /** A call that came in as JSON. `close` must be called when it is answered. */
@@ -29,7 +31,7 @@ export class GatewayCall implements Call {
   underWay: Cancelable | undefined;
   readonly remoteAddress: string | undefined;
   readonly localAddress: string | undefined;
-  /** Hears of an abort without the cost of a signal. */
+  /** A callback for an abort, which is cheaper than a listener on a signal. */
   #onAbort: ((reason: unknown) => void) | undefined;
   readonly #clock: Clock;
   readonly #headers: IncomingMessage['headers'];

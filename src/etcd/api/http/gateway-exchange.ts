@@ -15,7 +15,10 @@ export type Exchange = {
   readonly body: Readable;
   /** False if the client waits for the answer without ending the body. */
   readonly doesBodyEnd: boolean;
-  /** Returns undefined and takes nothing if the body is still arriving, or is longer. */
+  /**
+   * Returns the body. If it is still arriving or exceeds `bytesMax`, reads nothing and returns
+   * undefined.
+   */
   takeWholeBody(bytesMax: number): Uint8Array | undefined;
   /** Emits `close` when the client has left. Call `takeOver` before writing to it. */
   readonly response: GatewayResponse;
@@ -24,7 +27,7 @@ export type Exchange = {
   send(httpStatus: number, json: string, headers: Readonly<Record<string, string>>): void;
 };
 
-/** Every response gets `usual` among its headers. */
+/** `usual` holds the headers that every response gets. */
 export function httpExchange(
   request: IncomingMessage,
   response: ServerResponse,
@@ -50,7 +53,7 @@ export function httpExchange(
       const head: OutgoingHttpHeaders = Object.assign({}, usual, headers);
       head['content-type'] = 'application/json';
       head['content-length'] = Buffer.byteLength(json);
-      // Text leaves with the head in one write.
+      // Node sends a string body together with the headers in one write.
       response.writeHead(httpStatus, head).end(json);
     },
   };

@@ -12,8 +12,8 @@ import type { JsonWriter } from './json-writer.ts';
 import { messageToJson } from './protojson.ts';
 
 /**
- * A draining member waits this long before it refuses a call. Patroni, for one, starts over at once
- * when its watch ends, and would spin if it names only this member.
+ * A draining member waits this long before it refuses a call. Some clients, such as Patroni, start
+ * a new watch as soon as the last one ends, and would spin if this member is their only endpoint.
  */
 export const REFUSAL_DELAY_MS = 500;
 
@@ -155,8 +155,8 @@ function httpChunk(line: string): string {
 }
 
 /**
- * A chunk begins with its length, and a line can be too long to hold. A line in several pieces is
- * therefore made twice: to measure it, and to send it.
+ * An HTTP chunk begins with its length, but a line can be too long to hold in memory. A line that
+ * comes in several pieces is therefore generated twice: once to measure it, and once to send it.
  */
 function* longHttpChunk(line: () => Iterable<string>): Generator<string, void, undefined> {
   let bytes = 0;

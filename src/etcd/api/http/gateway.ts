@@ -54,7 +54,10 @@ export type GatewayOptions = {
 /** The allowed ratio of JSON size to message size, which covers base64, names and punctuation. */
 const jsonGrowth = 2;
 
-/** An abandoned one of these could replace what its client has since written elsewhere. */
+/**
+ * These calls are dropped if their client has left. A late write could otherwise replace what the
+ * client has since written through another member.
+ */
 const writePaths: ReadonlySet<string> = new Set(
   [methods.KV.Put, methods.KV.DeleteRange, methods.KV.Txn].map(({ path }) => path),
 );
@@ -108,7 +111,7 @@ export function registerGateway(
   });
 }
 
-/** The framework would add a charset that etcd does not send. */
+/** Takes the response away from Fastify, which would add a charset that etcd does not send. */
 function takenFromFramework(reply: FastifyReply): Exchange {
   reply.hijack();
   return httpExchange(reply.request.raw, reply.raw, reply.getHeaders() as OutgoingHttpHeaders);
@@ -127,8 +130,9 @@ async function answerUnary(
     options.calls.enter(call, 'unary');
     const message = await readOne(options, method, exchange, call);
     if (writePaths.has(method.path)) {
-      // After a pause of the member, the end of a connection may wait right behind its request.
-      // Node reads it only in the next turn, by which the write would have been proposed.
+      // After the member was paused, the close of a connection may be waiting right behind its
+      // request. Node reads the close only in the next turn of the event loop. Without this wait,
+      // the write would have been proposed by then.
       await sharedEndOfTurn();
       if (!exchange.request.socket.readable) throw callCanceled;
     }
@@ -251,9 +255,10 @@ function pumpRequests(
 }
 
 /**
- * Reads a single request: the first JSON value of the body, or the empty message. It resolves after
- * the turn's socket reads. By then most bodies are whole and need no stream, and the turn's calls
- * run and are answered together, which wakes their clients less often.
+ * Reads a single request, which is the first JSON value of the body or else the empty message. It
+ * first waits until this turn of the event loop has read its sockets. By then most bodies are
+ * complete and need no stream. The calls of the turn also run and are answered together, which
+ * wakes their clients less often.
  */
 async function readOne(
   options: GatewayOptions,

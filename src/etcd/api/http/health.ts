@@ -23,9 +23,13 @@ export interface HealthSource {
   isLeaving(): boolean;
   /** True while `--drain-when-unhealthy` sends clients to other members. */
   isDraining(): boolean;
-  /** With `--drain-when-unhealthy`, why a linearizable read would only time out. */
+  /**
+   * With `--drain-when-unhealthy`, returns the reason if a linearizable read would only time out.
+   */
   outage(): string | undefined;
-  /** True while the store is damaged and another member serves, whatever the flags. */
+  /**
+   * True while this member's store is damaged and another member can serve. No flag changes this.
+   */
   isSubstituted(): boolean;
   appliedIndex(): number;
   /** The alarms of the whole cluster. */
@@ -67,8 +71,8 @@ const checks: Readonly<Record<ProbeType, readonly Check[]>> = {
   livez: [serializableRead],
   readyz: [
     {
-      // Only this member's alarm. etcd looks at the whole cluster's, which makes every member
-      // unready because one is corrupt; see docs/reference/compatibility.md.
+      // This checks only this member's alarm. etcd checks the whole cluster's alarms, which makes
+      // every member unready when one is corrupt; see docs/reference/compatibility.md.
       name: 'data_corruption',
       run: ({ source }) => {
         for (const { memberId, alarm } of source.alarms()) {
@@ -111,12 +115,14 @@ const shutdown: Check = {
 };
 
 /**
- * Gives up after `--readyz-timeout`, unless entries are still being applied. Such a member has a
- * quorum and is only busy; in an overloaded cluster all members would otherwise be unready at once.
+ * Gives up after `--readyz-timeout`, unless entries are still being applied. A member that applies
+ * entries has a quorum and is only busy. Without this exception, all members of an overloaded
+ * cluster would be unready at once.
  */
 async function readWithQuorum(options: HealthOptions, probe: AbortController): Promise<void> {
   const { source, clock, readyzTimeoutMs } = options;
-  // `data_corruption` would fit better, but startup probes include it, and a restart mends nothing.
+  // A damaged store would fit the check `data_corruption` better. But startup probes include that
+  // check, and a restart does not repair the store.
   const outage = source.isSubstituted() ? outageReasons.Damaged : source.outage();
   if (outage !== undefined) throw new OutageError(outage, 'refused');
   if (readyzTimeoutMs === 0) return await source.linearizableRead(probe.signal);

@@ -38,7 +38,7 @@ const asInGo = {
   requestTimeout: 0,
 };
 
-/** No route has a schema. Without this the framework loads its schema compilers all the same. */
+/** No route has a schema. Without this stub, Fastify would still load its schema compilers. */
 function noSchemas(): never {
   throw new Error('routes have no schemas');
 }
@@ -92,7 +92,7 @@ export async function createHttpApp(
   await yieldToLoop();
   if (server === undefined) throw new Error('the HTTP framework made no server');
   reportNodeEndings(server, options);
-  // Node sets its header timeout up when a server starts to listen; this one never does.
+  // Node sets up its header timeout when a server starts to listen, which this server never does.
   server.emit('listening');
   return { app, server };
 }
@@ -245,7 +245,10 @@ function dropLateBody(
 /** The responses to pipelined requests that wait for their turn on a connection. */
 const pipelined = new WeakMap<Duplex, Set<ServerResponse>>();
 
-/** Older Node.js closes only the response that has the socket, and the calls behind it go on. */
+/**
+ * Closes a pipelined response when its connection closes. Older versions of Node.js close only the
+ * response that has the socket, so the calls behind it would go on.
+ */
 function closeWithConnection(response: ServerResponse, socket: Duplex): void {
   const waiting = pipelined.get(socket) ?? new Set();
   if (!pipelined.has(socket)) {

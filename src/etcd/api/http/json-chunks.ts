@@ -53,7 +53,7 @@ class Parts {
   }
 }
 
-/** Long messages consist of these, which their own decoders read faster. */
+/** Long responses consist mostly of these messages, which their generated decoders read faster. */
 const decoders: Readonly<Record<string, (bytes: Uint8Array) => object>> = {
   'mvccpb.KeyValue': decodeKeyValue,
   'mvccpb.Event': decodeEvent,

@@ -12,20 +12,20 @@ export type JsonReaderParts = {
   readonly body: Readable;
   readonly bytesMax: number;
   readonly sharing: Sharing;
-  /** Asked only for a request that is long. */
+  /** Called only for a long request. */
   readonly client: () => Client;
   /** Returns false if no further value is wanted. */
   readonly onValue: (text: string) => boolean;
   readonly onEnd: () => void;
-  /** Also gets what the other two throw. Nothing follows it. */
+  /** Also receives errors that `onValue` and `onEnd` throw. No callback is called after it. */
   readonly onError: (error: unknown) => void;
 };
 
 /**
- * Reads the JSON values of a request's body. A long chunk is read in the client's turn, and an
- * incomplete value is counted in the memory account. What follows an error or the last wanted value
- * is read and ignored, so that the connection stays usable and a WebSocket's call ends when its
- * client leaves.
+ * Reads the JSON values of a request's body. A long chunk is parsed when the scheduler gives the
+ * client its turn, and an incomplete value is counted in the memory account. After an error or the
+ * last wanted value, the rest of the body is read and ignored. That keeps the connection usable,
+ * and lets a WebSocket's call end when its client leaves.
  */
 export class JsonReader {
   readonly #parts: JsonReaderParts;
@@ -42,7 +42,7 @@ export class JsonReader {
     this.#parts = parts;
     this.#splitter = new JsonSplitter(parts.bytesMax);
     body.on('data', (chunk: Buffer) => this.#arrived(chunk));
-    // Node reports the end also while the last chunk waits for its turn.
+    // Node reports the end even while the last chunk is still waiting in the scheduler.
     body.on('end', () => this.#isQueued || this.#ended());
     body.on('close', () => body.readableEnded || this.ignoreRest());
   }
@@ -100,7 +100,7 @@ export class JsonReader {
     this.#parts.onError(error);
   }
 
-  /** Returns false if the account has no room for so many characters. */
+  /** Counts `length` characters in the memory account. Returns false if it has no room for them. */
   #count(length: number): boolean {
     const { memory } = this.#parts.sharing;
     const bytes = length > limits.jsonUnqueuedBytes ? length : 0;

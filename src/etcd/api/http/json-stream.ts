@@ -67,7 +67,7 @@ export class JsonSplitter {
     let from = 0;
     for (let at = 0; at < text.length; ) {
       if (this.#inString && !this.#escaped) {
-        // Most of a request is base64.
+        // Skips to the next quote or backslash, because most of a request is base64.
         stringStops.lastIndex = at;
         if (!stringStops.test(text)) break;
         at = stringStops.lastIndex - 1;

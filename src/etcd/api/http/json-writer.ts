@@ -11,16 +11,17 @@ import type { Sharing } from '../../scheduling/sharing.ts';
 type Pending = {
   readonly chunks: Iterator<string>;
   readonly bytes: number;
-  /** Those parts of the message that other responses may have too. */
+  /** The parts of the message that may be shared with other responses. */
   readonly parts: readonly Uint8Array[];
 };
 
 /**
- * Sends the JSON of one response: a chunk at a time, when it is the client's turn and it has read
- * the last. What waits is counted in the memory account until the response closes.
+ * Sends the JSON of one response, one chunk at a time. A chunk is sent when the scheduler gives the
+ * client its turn and the client has read the previous chunk. Unsent data is counted in the memory
+ * account until the response closes.
  */
 export class JsonWriter implements Backlog {
-  /** Is told why a message could not be converted. The response is destroyed then. */
+  /** Called with the reason if a message cannot be converted. The response is then destroyed. */
   onError: (error: unknown) => void = () => {};
   readonly #response: Writable;
   readonly #scheduler: Scheduler;
@@ -47,7 +48,9 @@ export class JsonWriter implements Backlog {
     return this.#pendingBytes < limits.http2StreamQueueBytes && !this.#response.writableNeedDrain;
   }
 
-  /** Sends the text of a short message, at once if this turn has time for it. */
+  /**
+   * Sends the text of a short message. It is sent at once if this turn of the loop has time left.
+   */
   write(bytes: number, text: () => string): void {
     if (this.#sending !== undefined || !this.#scheduler.hasTime)
       return this.writeChunks(bytes, only(text));
@@ -141,7 +144,9 @@ export class JsonWriter implements Backlog {
     this.#count();
   }
 
-  /** Text below the socket's own mark is not counted, because no event tells when it has left. */
+  /**
+   * Text below the socket's high-water mark is not counted, because no event tells when it is sent.
+   */
   #count(): void {
     const { writableNeedDrain, writableLength } = this.#response;
     const bytes = this.#pendingBytes + (writableNeedDrain ? writableLength : 0);

@@ -5,8 +5,9 @@ import { socketAddresses } from '../../transport/socket-addresses.ts';
 import type { HttpServerOptions } from './http-options.ts';
 
 /**
- * Reports the connections that Node's HTTP server and the framework close. It only listens, and
- * needs the framework's own listener of `clientError`: with any listener, Node no longer answers.
+ * Reports the connections that Node's HTTP server and Fastify close. This code only observes. It
+ * relies on Fastify's own `clientError` listener to answer the client, because Node stops answering
+ * by itself as soon as that event has any listener.
  */
 export function reportNodeEndings(server: Server, { endings, health }: HttpServerOptions): void {
   server.on('request', ({ socket }, { shouldKeepAlive }) => {

@@ -79,8 +79,9 @@ export function messageFromJson(type: string, json: unknown): object {
  * InvalidArgument.
  */
 export function parseJson(text: string): unknown {
-  // A reviver makes parsing several times slower. Only an integer of 16 digits or more needs it,
-  // and only a long text can be nested so deeply that it refuses it.
+  // A reviver makes parsing several times slower, so it is used only in two cases. An integer of 16
+  // digits or more needs it to stay exact. And a long text may be nested too deeply, which only
+  // parsing with a reviver refuses.
   const isPlain = text.length <= PLAIN_LENGTH_MAX && !/\d{16}/.test(text);
   try {
     return isPlain ? JSON.parse(text) : JSON.parse(text, withBigIntegers);
@@ -203,7 +204,7 @@ function toInteger(json: unknown): bigint | undefined {
   if (typeof json !== 'string' || json.trim() !== json) return undefined;
   const [, sign = '', whole = '', fraction = '', exponent = '0'] = leadingNumber.exec(json) ?? [];
   if (whole === '') return undefined;
-  // 12.50e1: the digits 125 with as many zeros as the exponent leaves beyond the fraction.
+  // Works on the digits to stay exact. For example, 12.50e1 is the digits 125 followed by no zeros.
   const digits = (whole + fraction).replace(/0+$/, '');
   const zeros = whole.length + Number(exponent) - digits.length;
   if (/^0*$/.test(digits)) return 0n;

@@ -59,7 +59,10 @@ export class HttpServer {
     await loaded?.app.close();
   }
 
-  /** Loads in several turns. In one, it can silence a leader for longer than its followers wait. */
+  /**
+   * Loads Fastify over several turns of the event loop. Loading it in one turn can keep a leader
+   * silent for so long that its followers start an election.
+   */
   async #load(): Promise<HttpApp> {
     for (const name of frameworkBuiltins) {
       process.getBuiltinModule(name);

@@ -11,7 +11,10 @@ import { GatewayCall } from './gateway-call.ts';
 import { httpExchange } from './gateway-exchange.ts';
 import { methodNotAllowed } from './text-response.ts';
 
-/** Serves `top` to the page. It calls the RPCs, so their rights hold and refusals are audited. */
+/**
+ * Serves the data of `top` to the status page. It calls the RPCs, so that their permission checks
+ * apply and refusals are audited.
+ */
 export function registerTopData(app: FastifyInstance, rpcs: RpcTable, clock: Clock): void {
   app.all('/top.json', async (request, reply) => {
     if (request.method !== 'GET') return methodNotAllowed(reply);

@@ -17,7 +17,7 @@ import { callCanceled } from '../../transport/status.ts';
 import type { Exchange, GatewayResponse } from './gateway-exchange.ts';
 
 const closeCodes = { normal: 1000, goingAway: 1001, tryAgainLater: 1013 } as const;
-/** What a client's ping or pong takes besides its payload. */
+/** The bytes of a client's ping or pong frame besides its payload. */
 const controlHeadBytes = 6;
 const protocolHeader = 'sec-websocket-protocol';
 const newline = Buffer.from('\n');
@@ -50,7 +50,7 @@ export class WebSockets {
   readonly #heads = new WeakMap<NodeRequest, Buffer>();
   #server: WebSocketServer | undefined;
 
-  /** Sends upgrades through the app's routes, and so through its rules of access. */
+  /** Sends upgrades through the app's routes, so that the app's access rules apply to them. */
   constructor(app: FastifyInstance, sharing: Sharing, messageBytesMax: number) {
     this.#sharing = sharing;
     this.#messageBytesMax = messageBytesMax;
@@ -63,7 +63,7 @@ export class WebSockets {
       response.once('finish', () => socket.destroySoon());
       app.routing(request, response);
     });
-    // The calls have been ended by then. A client that does not read must not delay the stop.
+    // The calls have ended by now. A client that does not read must not delay the stop.
     app.addHook('preClose', (done) => {
       for (const client of this.#server?.clients ?? []) {
         client.close(closeCodes.goingAway);
@@ -79,7 +79,7 @@ export class WebSockets {
 
   /** Answers the handshake. Undefined if it was malformed, or the client has left. */
   async accept({ raw }: FastifyRequest, reply: FastifyReply): Promise<Exchange | undefined> {
-    // Few members ever get a WebSocket, so the package is loaded only now.
+    // Few members ever get a WebSocket, so `ws` is loaded only now.
     const { WebSocketServer } = await import('ws');
     this.#server ??= new WebSocketServer({
       noServer: true,
@@ -89,7 +89,7 @@ export class WebSockets {
     });
     const { socket } = raw;
     const headers = forwardedHeaders(raw.headers);
-    // The package confirms the first subprotocol. etcd confirms this one and no other.
+    // `ws` confirms the first subprotocol that is offered. etcd confirms `Bearer` and no other.
     const isBearer = raw.headers[protocolHeader]?.startsWith('Bearer') === true;
     raw.headers[protocolHeader] = isBearer ? 'Bearer' : undefined;
     reply.hijack();
@@ -127,7 +127,7 @@ function exchangeOver(client: WebSocket, request: Exchange['request']): Exchange
     body.destroy(callCanceled);
     response.destroy();
   };
-  // After an error, such as an oversized message, the package closes with the fitting code.
+  // After an error, such as an oversized message, `ws` closes with the fitting code.
   client.on('error', leave).on('close', leave);
   body.on('error', () => {});
   return {
@@ -142,8 +142,8 @@ function exchangeOver(client: WebSocket, request: Exchange['request']): Exchange
 }
 
 /**
- * The package keeps a message until it is whole and does not tell how much that is, so what has
- * arrived since the last whole one stands for it.
+ * Counts an incomplete message in the memory account. `ws` buffers a message until it is complete
+ * and does not tell its size, so the bytes received since the last complete message are counted.
  */
 function countPartialMessage(
   client: WebSocket,
@@ -169,7 +169,7 @@ function countPartialMessage(
   socket.once('close', () => arrivals.add(-arrivals.bytes));
 }
 
-/** The package closes the WebSocket after each of its own errors. */
+/** `ws` closes the WebSocket after each of its own errors. */
 function reportBadFrames(client: WebSocket, socket: Socket, { endings }: Sharing): void {
   const { remote } = socketAddresses(socket);
   client.on('error', (error: NodeJS.ErrnoException) => {
@@ -179,7 +179,10 @@ function reportBadFrames(client: WebSocket, socket: Socket, { endings }: Sharing
   });
 }
 
-/** At most one pong waits for a client that does not read; the next answers the newest ping. */
+/**
+ * At most one pong is queued for a client that does not read. The next pong answers the newest
+ * ping.
+ */
 function answerPings(client: WebSocket): void {
   let newest: Buffer | undefined;
   const answer = (data: Buffer): void =>
@@ -219,14 +222,14 @@ class MessageWriter extends Writable implements GatewayResponse {
 
   override _final(done: () => void): void {
     if (this.#isInMessage) this.#client.send('');
-    // The client's answer must be read. The package waits 30 s for it.
+    // Reading must resume for the client's close frame, or `ws` would wait 30 s for it.
     this.#client.resume();
     this.#client.close(closeCodes.normal);
     done();
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    // Half a message cannot be followed by an error.
+    // An error message cannot follow half a message, so the connection is dropped.
     if (this.#isInMessage && !this.writableFinished) this.#client.terminate();
     done(error);
   }

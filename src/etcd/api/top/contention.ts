@@ -8,11 +8,11 @@ import { resources } from '../../scheduling/meter.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
 import { HeavyHitters, largest } from './heavy-hitters.ts';
 
-/** An hour is kept, in at most 3,072 rows. */
+/** One hour of periods is kept, in at most 3,072 rows. */
 const periodMs = 300_000;
 const periodsMax = 12;
 const rowsMax = 64;
-/** A longer wait is counted and logged. etcd warns of a request that takes as long. */
+/** A longer wait than this is counted and logged. etcd warns of a request that takes as long. */
 const longWaitMs = 100;
 const logIntervalMs = 10_000;
 
@@ -27,9 +27,14 @@ function newRow(name: string, resource: string): Row {
   return { name, resource, usedMs: 0, waitedMs: 0, longestWaitMs: 0, refused: 0 };
 }
 
-/** Remembers who used the shared resources and who waited for them. Only costly work gets here. */
+/**
+ * Remembers who used the shared resources and who waited for them. Cheap calls are not recorded.
+ */
 export class Contention implements SharingMeter {
-  /** For metrics, which have no label for the client: a stranger could make any number. */
+  /**
+   * The totals for metrics. Metrics have no label for the client, because anyone who can connect
+   * could then create any number of series.
+   */
   readonly totals = perResource(() => ({ waitedMs: 0, longWaits: 0, refused: 0 }));
   longSlices = 0;
   readonly #clock: Clock;

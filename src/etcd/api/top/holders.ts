@@ -18,13 +18,18 @@ type HolderParts = {
   readonly yieldToLoop: () => Promise<void>;
 };
 
-/** Further leases are not attributed until some of these have ended. */
+/**
+ * The owner is tracked for at most this many leases. Further leases are left out until some end.
+ */
 const leasesMax = 20_000;
 const rowsMax = 1_024;
 const visitsPerTurn = 5_000;
-/** A slow watcher or a late lease keeps its row among this many others. */
+/**
+ * A slow watcher or a late lease weighs as much as this many others, so that its row is not
+ * evicted.
+ */
 const troubleWeight = 1_000;
-/** Clients renew after a third of the time to live. */
+/** A renewal counts as late after this share of the time to live. Clients renew after a third. */
 const lateShare = 2 / 3;
 
 type Row = { -readonly [Field in keyof Holder]: Holder[Field] };
@@ -93,7 +98,7 @@ export class Holders {
     const lessor = this.#parts.lessor();
     for (const [id, { name, seenMs, isRenewed }] of this.#leases) {
       const ttlMs = (lessor.status(id, nowMs)?.ttlSeconds ?? 0) * 1_000;
-      // It has ended, or it lives on because another member gets its renewals.
+      // The lease has ended, or it lives on because another member receives its renewals.
       if (nowMs - seenMs >= ttlMs) {
         this.#leases.delete(id);
         continue;

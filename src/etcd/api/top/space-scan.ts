@@ -7,8 +7,8 @@ import { prefixesOf, shownPrefix } from './prefixes.ts';
 type Row = { -readonly [Field in keyof SpaceUsage]: SpaceUsage[Field] };
 
 /**
- * Sums up a scan by prefix and by key. The keys of a prefix come in one run, so its sum is exact
- * although only the largest sums are kept.
+ * Sums up a scan by prefix and by key. The scan visits the keys of a prefix consecutively, so each
+ * sum is exact even though only the largest sums are kept.
  */
 export class SpaceScan implements VersionVisitor {
   readonly versions: VersionScan;

@@ -21,9 +21,15 @@ type SpaceParts = {
   readonly yieldToLoop: () => Promise<void>;
 };
 
-/** Different questions whose answers are kept. One more is refused while all are being scanned. */
+/**
+ * Reports are kept for this many combinations of prefix and depth. A further combination is refused
+ * while all of them are being scanned.
+ */
 const questionsMax = 8;
-/** A screen that stays open scans for a twentieth of the time at most. */
+/**
+ * After a scan, the next one waits this many times as long. A `top` that stays open thus causes
+ * scanning for at most a twentieth of the time.
+ */
 const pausePerScan = 19;
 const pauseMsMin = 10_000;
 
@@ -94,7 +100,7 @@ export class Space {
     const isSame =
       last.report.firstRevision === currentRevision && last.compacted === compactRevision;
     if (isSame || (!isFresh && askedMs < last.dueMs)) return false;
-    // It stays due if the scan is cut short.
+    // The scan stays due if it is cut short.
     question.last = { ...last, dueMs: 0 };
     return true;
   }

@@ -57,7 +57,9 @@ export class TopService {
     return this.#answer(encodeSpaceResponse(this.#space.report(request)));
   }
 
-  /** The file's error may name any prefix, so it needs the right to read them all. */
+  /**
+   * An error in the quota file may name any prefix, so only a user who may read all keys sees it.
+   */
   answerQuotas(readable: KeyRanges): Answer {
     const { quotas } = this.#parts;
     const fileError = readable === everyKey ? quotas?.fileError : undefined;

@@ -15,7 +15,7 @@ import { depthByDefault, prefixesOf, rangeName, shownPrefix } from './prefixes.t
 
 /** Counting and scanning end this long after the last request from `top`. */
 export const idleTimeoutMs = 60_000;
-/** Five minutes are kept. With six tables a period, that is at most 32,256 rows. */
+/** Five minutes of periods are kept. With six tables per period, that is at most 32,256 rows. */
 const periodMs = 15_000;
 const periodsMax = 21;
 const rowsMax = 256;
@@ -45,7 +45,7 @@ function add(row: Row, more: Usage): void {
   row.micros += more.micros;
 }
 
-/** In the contest for rows, a request weighs as much as a kilobyte or a millisecond. */
+/** For deciding which rows are kept, one request weighs as much as a kilobyte or a millisecond. */
 function count(table: HeavyHitters<Row>, name: string, more: Usage): void {
   add(table.hit(name, more.requests + (more.bytesIn + more.bytesOut + more.micros) / 1_000), more);
 }

@@ -48,9 +48,10 @@ export async function readTail(walDir: string, applied: Applied, disk: Disk): Pr
 const tokenOptions = { ttlMs: 1, tokensMax: 1 };
 
 /**
- * Applies the entries known to be committed, as a starting member would. The log's commit index is
- * not synced on its own, so it can lag behind acknowledged writes. A sole voter needs no other
- * vote, so its whole log is committed. The flags must be the member's, since they decide outcomes.
+ * Applies the entries that are known to be committed, as a starting member would. The log's commit
+ * index is not synced on its own, so it can lag behind acknowledged writes. A sole voter needs no
+ * other vote, so its whole log is committed. `flags` must be those that the member ran with,
+ * because they change the results of some entries.
  */
 export async function replayLog(
   backend: Backend,

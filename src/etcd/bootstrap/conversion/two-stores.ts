@@ -23,9 +23,9 @@ import { withBbolt } from './with-bbolt.ts';
 type Parts = { readonly dir: DataDir; readonly disk: Disk; readonly log: Log };
 
 /**
- * Chooses between our store and a Go etcd database when the directory has both, because both
- * servers used it in turn with the same log. A store wins if it contains everything the other has.
- * If neither does, the user must decide.
+ * Chooses between our store and a Go etcd database when the directory has both, which happens when
+ * the two servers took turns on the same log. A store wins if it contains everything that the other
+ * store has. If neither does, the user must decide.
  */
 export async function chooseStore({ dir, disk, log }: Parts): Promise<'state' | 'etcd'> {
   const path = await dir.currentState(disk);
@@ -43,8 +43,8 @@ export async function chooseStore({ dir, disk, log }: Parts): Promise<'state' | 
 }
 
 /**
- * Classifies what etcd wrote to its files after this state was made from them: nothing that the
- * state lacks, or something `older` or `newer` than the state's last entry.
+ * Tells what etcd wrote to its database after our store was converted from it. `none` means that
+ * our store lacks nothing. Otherwise etcd's last entry is `older` or `newer` than our store's.
  */
 export async function compareWithEtcd(
   { dir, disk, log }: Parts,
@@ -105,7 +105,7 @@ function moveDatabase({ root, etcdDatabase }: DataDir): string {
 /** The buckets that clients write. Members and versions come from the log alone. */
 const clientBuckets: readonly Bucket[] = ['history', 'lease', 'authUsers', 'authRoles'];
 
-/** True if nothing was written to this state since its creation, or the log still has all of it. */
+/** True if no client has written to this state, so that the log still has all that it contains. */
 function isUntouched(state: ReadTxn): boolean {
   return clientBuckets.every((name) => state.count(name, emptyBytes, undefined) === 0);
 }
@@ -123,7 +123,10 @@ function hasNewestOfState(file: BboltFile, state: ReadTxn): boolean {
 
 const newestOnly = { reverse: true, limit: 1 };
 
-/** True if the state has etcd's newest write, or a compaction has removed the evidence. */
+/**
+ * True if the state has etcd's newest write, or has compacted that revision so that nobody can
+ * tell.
+ */
 function hasNewestOfEtcd(state: ReadTxn, file: BboltFile): boolean {
   const newest = file.last('key');
   if (newest === undefined) return true;
