@@ -20,14 +20,16 @@ const durationsMsMin = {
   'raft-write-timeout': limits.peerDeadlineMs,
 };
 
-/** Replaces such values with those that take effect, and returns a warning for each raised one. */
+/**
+ * Replaces such values with the values that take effect. Returns a warning for each raised value.
+ */
 export function adjustNumbers(settings: Settings, source: 'flags' | 'file'): readonly string[] {
   const reset = (name: string): void => settings.set(name, new Settings().number(name));
-  // As a flag, a validity of zero is refused.
+  // A validity of zero means the default only in a file. As a flag, it is refused.
   const names = [...zeroMeansDefault, ...(source === 'file' ? ['self-signed-cert-validity'] : [])];
   for (const name of names) if (settings.number(name) === 0) reset(name);
   if (settings.number(progressInterval) <= 0) reset(progressInterval);
-  // Only zero turns this check off. Below zero etcd checks without a pause.
+  // Only zero turns this check off. With a negative interval, etcd checks without a pause.
   if (settings.number('downgrade-check-time') < 0) settings.set('downgrade-check-time', 1);
   const warnings: string[] = [];
   for (const [name, msMin] of Object.entries(durationsMsMin)) {

@@ -2,7 +2,7 @@ import { type Flag, flagsOf } from './flag.ts';
 
 const logging = flagsOf('Logging');
 
-/** etcd has no audit log, so these have the names of kube-apiserver's flags. */
+/** etcd has no audit log, so these flags take their names from kube-apiserver. */
 export const auditFlags: readonly Flag[] = [
   logging(
     'audit-log-path',

@@ -3,8 +3,9 @@ import { type Flag, flagsOf } from './flag.ts';
 const features = flagsOf('Features');
 
 /**
- * Flags that etcd and older releases lack, and that a pod may set whatever its image. Each is
- * therefore also a variable with the prefix `ETCDTS_`, which those programs do not read.
+ * Flags that etcd and our older releases lack, and that a pod must be able to set whichever image
+ * it runs. Each flag can therefore also be given as a variable with the prefix `ETCDTS_`, which
+ * those programs ignore.
  */
 export const availabilityFlags: readonly Flag[] = [
   features(

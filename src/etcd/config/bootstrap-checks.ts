@@ -6,7 +6,7 @@ import type { Config } from './config.ts';
 import { formatInitialCluster } from './urls.ts';
 
 /**
- * Checks of `initial-cluster` that etcd makes only when there is no data yet: a member that
+ * Checks of `initial-cluster` that etcd makes only when there is no data yet. A member that
  * restarts takes its cluster from the WAL, whatever the flags say by then.
  */
 

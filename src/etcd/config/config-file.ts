@@ -184,7 +184,7 @@ function isDefaultByEmptiness(flag: Flag, value: unknown): boolean {
   return value === '' && mayBeEmpty.has(flag.kind);
 }
 
-/** The value is of the right type already. */
+/** Converts a value whose type has already been checked. */
 function settingOf(flag: Flag, value: unknown, settings: Settings): Parsed<SettingValue> {
   switch (flag.kind) {
     case 'bool':

@@ -37,9 +37,9 @@ import {
 } from './urls.ts';
 
 export type ComparisonSettings = {
-  /** Between two comparisons of whole stores. */
+  /** The time between two comparisons of whole stores. */
   readonly intervalMs: number;
-  /** Between two looks at what is due. */
+  /** The time between two checks of whether a comparison is due. */
   readonly checkMs: number;
   readonly isPeriodic: boolean;
   readonly followsCompactions: boolean;
@@ -77,9 +77,11 @@ export type Config = {
   readonly failsOverFast: boolean;
   readonly hasReadThreads: boolean;
   readonly hasMemoryController: boolean;
-  /** '' for none. */
+  /** The path of the quota file, or '' if there is none. */
   readonly prefixQuotaFile: string;
-  /** How long a member that is told to stop keeps serving; 0 as in etcd. */
+  /**
+   * How long a member keeps serving after it is told to stop. With 0 it stops at once, like etcd.
+   */
   readonly shutdownDelayMs: number;
   /** How long /readyz waits for a quorum; 0 leaves that to the read's own timeout. */
   readonly readyzTimeoutMs: number;
@@ -96,7 +98,7 @@ export type Config = {
   /** How long a read or write on a peer connection may stall. */
   readonly peerReadTimeoutMs: number;
   readonly peerWriteTimeoutMs: number;
-  /** Undefined: no quota. */
+  /** Undefined if there is no quota. */
   readonly quotaBytes: number | undefined;
   /** The quota as given; 0 means the default. */
   readonly quotaSetting: number;
@@ -122,7 +124,7 @@ export type Config = {
   readonly gates: FeatureGates;
   readonly warningUnaryRequestDurationMs: number;
   readonly metrics: 'basic' | 'extensive';
-  /** Undefined: requests are not traced. */
+  /** Undefined if requests are not traced. */
   readonly tracing: TracingSettings | undefined;
   /** The server's command line, kept for diagnostics. */
   readonly commandLine: readonly string[];
@@ -278,7 +280,7 @@ function timingProblem(settings: Settings): string | undefined {
 }
 
 function otherProblem(settings: Settings, source: 'flags' | 'file'): string | undefined {
-  // In a file etcd leaves the default advertised URL in place.
+  // With a configuration file, etcd keeps the default advertised URL and does not complain.
   const clientsMoved = source === 'flags' && settings.isExplicit('listen-client-urls');
   if (clientsMoved && !settings.isExplicit('advertise-client-urls')) {
     return '--advertise-client-urls is required when --listen-client-urls is set explicitly';
@@ -315,8 +317,8 @@ function checksProblem(settings: Settings): string | undefined {
 }
 
 /**
- * A bare number means hours or revisions by mode; anything else is a duration, whose nanoseconds
- * etcd counts as revisions.
+ * A bare number means hours or revisions, depending on the mode. Anything else is a duration. In
+ * revision mode, etcd takes the duration's nanoseconds as the number of revisions.
  */
 function readAutoCompaction(settings: Settings): Parsed<AutoCompaction> {
   const periodic = settings.text('auto-compaction-mode') === 'periodic';
@@ -443,7 +445,10 @@ function readAvailability(settings: Settings) {
   };
 }
 
-/** Each of etcd's two checks, once it is turned on or off, replaces that half of the comparison. */
+/**
+ * The comparison of members has two halves: a periodic check and a check after compactions. etcd
+ * has a setting of its own for each. If that setting is given, on or off, it replaces that half.
+ */
 function readCorruptionChecks(settings: Settings) {
   const comparison: ComparisonSettings = {
     intervalMs: settings.number('compare-members-time'),

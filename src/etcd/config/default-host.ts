@@ -17,7 +17,10 @@ export function machineHost(): string | undefined {
   return addresses?.find(({ family }) => family === 'IPv4')?.address;
 }
 
-/** `Iface Destination Gateway Flags RefCnt Use Metric Mask …`, in hex. The last one counts. */
+/**
+ * Parses /proc/net/route, whose columns are `Iface Destination Gateway Flags RefCnt Use Metric Mask
+ * …` in hex. The last default route counts.
+ */
 export function defaultInterface(routes: string): string | undefined {
   const rows = routes.split('\n').map((line) => line.trim().split(/\s+/));
   return rows.findLast((row) => row[1] === '00000000' && row[7] === '00000000')?.[0];

@@ -22,7 +22,7 @@ export type ServiceDiscovery = {
   readonly endpoints: readonly string[];
   readonly dialTimeoutMs: number;
   readonly requestTimeoutMs: number;
-  /** Zero or less: no pings. */
+  /** Zero or less turns pings off. */
   readonly keepaliveTimeMs: number;
   readonly keepaliveTimeoutMs: number;
   /** Endpoints without a scheme are reached without TLS, unless certificates are named. */

@@ -69,7 +69,7 @@ export function readGates(text: string): FeatureGates {
   return Object.freeze(Object.fromEntries(gates) as Record<GateName, boolean>);
 }
 
-/** Whether the gate is set, by its name or by its stage's. */
+/** Whether the gate is set, either by its name or through AllAlpha or AllBeta. */
 export function isGateSet(text: string, name: GateName): boolean {
   return gatesOf(text).has(name);
 }

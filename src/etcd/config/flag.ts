@@ -32,7 +32,7 @@ export type Flag = {
   readonly group: FlagGroup;
   readonly byDefault: string;
   readonly usage: string;
-  /** Has no meaning in this server: accepted with a warning. */
+  /** The flag has no meaning in this server, and is accepted with a warning. */
   readonly isIgnored?: true;
 };
 

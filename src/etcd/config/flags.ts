@@ -7,7 +7,7 @@ import { usageHead } from './usage.ts';
 
 /**
  * etcd's command line and environment. A flag either sets something, is known to change nothing, or
- * is refused by name: a manifest written for etcd never loses a setting silently.
+ * is refused by name. A manifest written for etcd therefore never loses a setting silently.
  */
 export type FlagRefusal = { readonly exitCode: 1 | 2; readonly message: string };
 
@@ -81,8 +81,8 @@ export function applyFlags(
 }
 
 /**
- * Takes the settings that come from ETCD_ variables. The same setting given both ways stops the
- * start: etcd will not guess which one was meant.
+ * Applies the settings that come from ETCD_ variables. A setting that is also given as a flag stops
+ * the start, because etcd does not guess which of the two was meant.
  */
 export function applyEnvironment(
   settings: Settings,
@@ -119,14 +119,17 @@ export function applyEnvironment(
     refusal = applyVariable(settings, name, text, warnings) ?? refusal;
   }
   for (const [variable, text] of left) {
-    // These are for backups and restores, and may hold a private key or a password.
+    // These variables are for backups and restores. They may hold a private key or a password, so
+    // they must not be logged.
     if (variable.startsWith('ETCD_TS_')) continue;
     warnings.push(`unrecognized environment variable: ${variable}=${text ?? ''}`);
   }
   return refusal;
 }
 
-/** Takes the `ETCDTS_` variables. They replace defaults only, so they conflict with nothing. */
+/**
+ * Applies the `ETCDTS_` variables. They replace only defaults, so they never conflict with a flag.
+ */
 export function applyOwnVariables(
   settings: Settings,
   env: Readonly<Record<string, string | undefined>>,

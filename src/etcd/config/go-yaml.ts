@@ -30,7 +30,10 @@ const goIntegers: Yaml.ScalarTag = {
   resolve: (text) => maybeGoNumber(text),
 };
 
-/** Our parser takes only LF and CR LF. After any other, a comment would swallow the next lines. */
+/**
+ * The YAML library knows only LF and CR LF as line breaks. A comment that ends with any other line
+ * break would swallow the next lines.
+ */
 const lineBreaks = /\r\n?|[\u0085\u2028\u2029]/g;
 
 /** Loads the parser's seventy modules only when there is a file to parse. */
@@ -44,7 +47,7 @@ export function parseGoYaml(text: string): { value: unknown; hasMoreDocuments: b
   const [document, ...more] = parseAllDocuments(text.replace(lineBreaks, '\n'), {
     // The parser's warnings would bypass the log.
     logLevel: 'error',
-    // With `%YAML 1.1` the parser would choose a schema that reads dates.
+    // Without this, `%YAML 1.1` in the file would make the parser choose a schema that reads dates.
     schema: 'core',
     uniqueKeys: false,
     merge: true,

@@ -8,7 +8,8 @@ const example = '{ prefix: /a/, size: 200Mi }';
 
 /** Throws an error that names the first problem. */
 export function parsePrefixQuotas(bytes: Uint8Array): PrefixQuota[] {
-  // A file is empty for a moment while it is saved, which must not lift every quota.
+  // A file is empty for a moment while it is being saved. That must not lift every quota, so an
+  // empty file is an error.
   const { quotas } = fieldsOf(parse(decodeText(bytes)) ?? {}, 'the file', ['quotas']);
   if (quotas === undefined) throw new Error('quotas is missing; for none, write "quotas: []"');
   const entries: unknown = quotas || [];
@@ -20,7 +21,7 @@ export function parsePrefixQuotas(bytes: Uint8Array): PrefixQuota[] {
   throw new Error(`quotas${at === undefined ? '' : `[${at.index}].${at.field}`} ${message}`);
 }
 
-/** The YAML parser holds up the event loop with a long list, so JSON goes to a faster one. */
+/** Tries JSON first, because the YAML parser would hold up the event loop with a long list. */
 function parse(text: string): unknown {
   try {
     return JSON.parse(text);

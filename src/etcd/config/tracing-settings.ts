@@ -11,7 +11,7 @@ export type TracingSettings = {
   readonly samplesPerMillion: number;
 };
 
-/** Undefined: requests are not traced. */
+/** Returns undefined if requests are not traced. */
 export function readTracing(settings: Settings): TracingSettings | undefined {
   if (!settings.flag('enable-distributed-tracing')) return undefined;
   return {

@@ -18,8 +18,8 @@ export type ListenAddress =
   | { readonly kind: 'unix'; readonly path: string };
 
 /**
- * Peer and client URLs in the form Go prints them. Member ids are hashes over these strings, so two
- * spellings of one address make two different members; only the scheme is lower-cased, the host
+ * A peer or client URL in the form that Go prints. Member ids are hashes over these strings, so two
+ * spellings of one address make two different members. Only the scheme is lower-cased; the host
  * stays as written.
  */
 export type MemberUrl = {
@@ -115,7 +115,7 @@ export function isSecured({ scheme }: MemberUrl): boolean {
   return scheme === 'https' || scheme === 'unixs';
 }
 
-/** Where to listen for clients. `isShared`: with SO_REUSEPORT. */
+/** Where to listen for clients. `isShared` sets SO_REUSEPORT. */
 export function clientAddress(url: MemberUrl, isShared: boolean): ListenAddress {
   return addressOf(url, isShared, clientSocketFile);
 }
@@ -142,8 +142,8 @@ function addressOf(
 }
 
 /**
- * etcd's rule for listen URLs: names may resolve differently at the next start, so only addresses
- * bind.
+ * etcd's rule for listen URLs: the host must be an address, because a name may resolve differently
+ * at the next start.
  */
 export function bindProblem(urls: readonly MemberUrl[]): string | undefined {
   const bad = urls.find((url) => !bindsToAddress(url));
@@ -184,7 +184,7 @@ function splitHostPort(address: string): { host: string; port: string } | undefi
   return { host: parts[1] ?? parts[2] ?? '', port: parts[3] ?? '' };
 }
 
-/** Byte order for the ASCII texts that URLs and names are; never the locale's order. */
+/** Compares in byte order, never in the locale's order. URLs and names are ASCII. */
 function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

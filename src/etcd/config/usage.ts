@@ -41,7 +41,7 @@ export function flagUsage(): string {
 
 const unsafeWarning = 'Unsafe features break what a cluster promises to its clients.';
 
-/** The default as users see it. That of --data-dir depends on the member's name. */
+/** The default as users see it. The default of --data-dir depends on the member's name. */
 export function shownDefault({ name, byDefault }: Flag): string {
   return name === 'data-dir' ? '${name}.etcd' : byDefault;
 }

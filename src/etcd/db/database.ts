@@ -74,7 +74,7 @@ export async function locateData(path: string): Promise<DataLocation> {
   throw new DbRefusal(`${path} is not a data directory: ${why}${await nearbyDataDir(path)}`);
 }
 
-/** The data directory whose own `member/snap/db` this is, if it is one of etcd-ts. */
+/** If the path is `member/snap/db` in a data directory of etcd-ts, returns that directory. */
 async function memberMeantBy(path: string): Promise<string | undefined> {
   const dataDir = dirname(dirname(dirname(resolve(path))));
   const isOwn =
@@ -119,7 +119,10 @@ function sourceOf(file: BboltFile): BboltSource {
   };
 }
 
-/** Throws etcdutl's message if the path is not a file, and ours if it is encrypted or holds no data. */
+/**
+ * Throws etcdutl's message if the path is not a file, and our own message if the file is encrypted
+ * or holds no data.
+ */
 export async function assertFile(path: string): Promise<void> {
   const dataDir = await memberMeantBy(path);
   if (dataDir !== undefined) throw noData(path, 'etcd-ts keeps no database there', dataDir);

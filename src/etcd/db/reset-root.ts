@@ -13,7 +13,7 @@ import { lockMember } from './stopped-member.ts';
 const ANSWER_MS = 30_000;
 const POLL_MS = 100;
 
-/** The member must run, because the change has to reach its peers through the log. */
+/** The member must be running, because the change has to reach its peers through the log. */
 export const resetRootCommand: DbCommand = {
   name: 'reset-root',
   operands: 'DIR',

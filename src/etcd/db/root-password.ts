@@ -19,7 +19,7 @@ export const rootPasswordFlag = textFlag(
   `a file with a new password for the user root (default: ${variable}, else it stays)`,
 );
 
-/** Reads no file, which may be a pipe that can be read once. */
+/** Does not read the file, which may be a pipe that can be read only once. */
 export function isRootPasswordGiven(path = ''): boolean {
   return path !== '' || Boolean(process.env[variable]);
 }
@@ -60,9 +60,9 @@ export type RootPassword = {
 
 /**
  * Returns false if the store has no user root. Members that are restored one by one must store the
- * same hash, so the salt comes from the former hash and the new cluster's id. The auth revision
- * grows as with any new password, and by the bump, so that JSON web tokens issued after the backup
- * are stale too.
+ * same hash, so the salt is derived from the former hash and the new cluster's id. The auth
+ * revision grows by one, as for any new password. It also grows by the bump, so that JSON web
+ * tokens issued after the backup become stale too.
  */
 export async function setRootPassword(
   backend: Store,

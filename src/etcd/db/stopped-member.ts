@@ -68,7 +68,10 @@ export async function withStoppedMember<T>(member: StoppedMember, use: UseState<
   }
 }
 
-/** Nothing that is read from a damaged store may reach an export. The store must be at rest. */
+/**
+ * Throws if the store is damaged, because nothing read from a damaged store may reach an export. No
+ * process may be writing to the store.
+ */
 async function refuseDamage(state: string, shownPath = state): Promise<void> {
   const checkpoint = await readCheckpoint(nodeDisk, join(state, checkpointName));
   const finding = checkpoint?.hasChecksums ? firstDamageIn(join(state, dataName)) : undefined;
@@ -78,7 +81,10 @@ async function refuseDamage(state: string, shownPath = state): Promise<void> {
   });
 }
 
-/** The folder of the state that the next start would open, unless that has yet to load its keys. */
+/**
+ * Returns the folder of the state that the next start would open. Throws if that state has not
+ * loaded its keys yet.
+ */
 export async function loadedStatePath(dir: DataDir, disk: Disk): Promise<string> {
   const refusal = await formatRefusal(disk, dir.root);
   if (refusal !== undefined) throw new DbRefusal(refusal);
@@ -137,7 +143,7 @@ async function inCopy<T>(
       await copyFile(join(path, name), join(copy, name), constants.COPYFILE_FICLONE);
     }
     const backend = await openStore({ dir: copy, disk, log }).catch((error: unknown) => {
-      // The fault is the original's, and the copy will be gone.
+      // The message must name the original, which has the fault. The copy will be gone.
       if (error instanceof Error) error.message = error.message.replaceAll(copy, path);
       throw error;
     });

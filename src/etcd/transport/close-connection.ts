@@ -4,7 +4,10 @@ import type { EndingReason } from '../telemetry/calls/ending-reasons.ts';
 import type { Endings } from '../telemetry/calls/endings.ts';
 import { socketAddresses } from './socket-addresses.ts';
 
-/** Closes a connection by the member's choice, and reports why unless it is closed already. */
+/**
+ * Closes a connection that the member has decided to end, and reports the reason. Does nothing if
+ * the connection is already closed.
+ */
 export function closeWithReason(
   endings: Endings,
   socket: Duplex,
@@ -16,7 +19,10 @@ export function closeWithReason(
   socket.destroy();
 }
 
-/** Closes a connection at its first error. Only a timeout comes from this side: TCP gave up. */
+/**
+ * Closes a connection at its first error. Only a timeout is reported, because only then did this
+ * side end the connection: its TCP stack gave up.
+ */
 export function closeOnError(endings: Endings, socket: Duplex): void {
   // A socket that has failed no longer knows its address.
   const { remote } = socketAddresses(socket);

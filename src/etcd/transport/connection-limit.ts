@@ -9,9 +9,9 @@ import { closeWithReason } from './close-connection.ts';
 import { socketAddresses } from './socket-addresses.ts';
 
 /**
- * Limits client connections across all ports, so that file descriptors always remain for the log,
- * the store and peers, and so that they fit into memory. A connection over the limit gets
- * one of a few spare slots, in which it may only be a probe. Any other is closed; client libraries
+ * Limits client connections across all ports, so that they fit into memory and leave file
+ * descriptors for the log, the store and peers. A connection over the limit gets one of a few spare
+ * slots, in which only a probe is served. If it is not a probe it is closed, and client libraries
  * then retry or choose another member.
  */
 export class ConnectionLimit {
@@ -22,7 +22,7 @@ export class ConnectionLimit {
   readonly #slots = new Ledger();
   /** The connections in spare slots, oldest first, each with its kind of port and its host. */
   readonly #spare = new Map<Socket, string>();
-  /** All connections of a Unix socket have the same address. */
+  /** The sockets of each address. All connections to a Unix socket have the same address. */
   readonly #byAddress = new Map<string, Set<Socket>>();
   #refused = 0;
   #toldMs = Number.NEGATIVE_INFINITY;
@@ -38,7 +38,7 @@ export class ConnectionLimit {
     return this.#sharing.endings;
   }
 
-  /** Gives the socket a slot until it closes. Returns false if that is a spare one. */
+  /** Gives the socket a slot until it closes. Returns false if it got only a spare slot. */
   admit(socket: Socket, port: 'client' | 'probe', isTls: boolean): boolean {
     const { memory } = this.#sharing;
     const client = clientOf(undefined, socketAddresses(socket).remote);
@@ -63,7 +63,10 @@ export class ConnectionLimit {
     return isAdmitted;
   }
 
-  /** At the limit, a host with four times as many connections gives up its newest. */
+  /**
+   * Returns whether a descriptor is free for this client. At the limit, a host that has four times
+   * as many connections as the client's host loses its newest connection to make room.
+   */
   #freeDescriptor(client: Client): boolean {
     const slots = this.#slots;
     if (slots.bytes - slots.leavingBytes < this.#max) return true;
@@ -77,7 +80,10 @@ export class ConnectionLimit {
     return true;
   }
 
-  /** A new connection always gets a slot: the owner of the most gives up its oldest. */
+  /**
+   * A new connection always gets a spare slot. If all are taken, the owner of the most slots loses
+   * its oldest connection.
+   */
   #takeSpare(socket: Socket, owner: string): void {
     const spare = this.#spare.set(socket, owner);
     if (spare.size <= limits.probeConnectionsSpare) return;

@@ -7,7 +7,9 @@ const probeRequest = /^(GET|HEAD) \/(health|livez|readyz|metrics|version)\b/;
 /** A client that waits for the server to speak first must soon learn that it was refused. */
 const requestTimeoutMs = 2_000;
 
-/** Serves a connection over the limit if it begins with a probe or a scrape, and else closes it. */
+/**
+ * Serves a connection over the limit if it begins with a probe or a scrape. Otherwise closes it.
+ */
 export function serveOnlyProbe(
   socket: Socket,
   clock: Clock,

@@ -31,7 +31,10 @@ export type UnaryRpc = {
 /** Bytes reserved at the start of a reply's head for the transport's framing. */
 export const REPLY_HEADROOM_BYTES = 5;
 
-/** Receives a unary response that is not returned. Exactly one of its methods is called, once. */
+/**
+ * Receives the response of a unary handler that does not return it. Exactly one of these methods is
+ * called, once.
+ */
 export interface Reply {
   /**
    * Sends `head` from `REPLY_HEADROOM_BYTES` to `headEnd`, then `body`. `head` may be a scratch

@@ -36,8 +36,8 @@ export function statusOf(error: unknown): Status {
 }
 
 /**
- * Whether an error is unexpected and should be logged. etcd's own refusals without a code are
- * expected: there may be thousands a second.
+ * Whether an error is unexpected and should be logged. etcd's own errors that have no code are not
+ * logged, because there may be thousands a second.
  */
 export function isUnexpectedError({ code, message }: Status): boolean {
   return code === Code.unknown && !message.startsWith('etcdserver: ');

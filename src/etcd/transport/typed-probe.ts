@@ -1,12 +1,15 @@
 /**
- * Images without curl probe with `echo -e`, whose lines may end in a bare line feed. Go's server
- * accepts that, and Node's parser does not. A lenient parser would let requests be smuggled past a
- * proxy, so only a probe that is all that its connection has sent is mended, and it is the last.
+ * Images without curl send their probes with `echo -e`, whose lines may end in a bare line feed.
+ * Go's server accepts that, and Node's parser does not. A lenient parser would let requests be
+ * smuggled past a proxy. So the line ends are repaired only if the probe is all that the connection
+ * has sent, and the connection is closed after the answer.
  */
 const probeLine = /^(GET|HEAD) \/(health|livez|readyz|metrics|version)\b\S* HTTP\/1\.[01]\r?\n/;
 const probeBytesMax = 1_024;
 
-/** Takes a connection's first bytes. Undefined while they are only part of a probe. */
+/**
+ * Returns a connection's first bytes, repaired if needed, or undefined if a probe is incomplete.
+ */
 export function mendTypedProbe(bytes: Buffer): Buffer | undefined {
   if (bytes.length > probeBytesMax) return bytes;
   const text = bytes.toString('latin1');

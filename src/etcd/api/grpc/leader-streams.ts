@@ -23,8 +23,7 @@ export function requiresLeader(call: Call): boolean {
 
 /**
  * Ends streams that would stay silent while there is no leader. These are the streams whose client
- * has set `hasleader`. With `--drain-when-unhealthy` they are also all streams that report changes
- * of the cluster, such as watches.
+ * has set `hasleader` and, with `--drain-when-unhealthy`, all watches and lease renewals.
  */
 export class LeaderStreams {
   readonly #options: LeaderStreamsOptions;

@@ -30,12 +30,12 @@ export const replayFlag: Flag = {
 };
 
 /**
- * Applies the rest of the log, and then bumps the revision, as a quorum recovery does. Clients have
- * seen the lost versions, and only a compaction makes them list again.
+ * Applies the rest of the log and then bumps the revision, as a quorum recovery does. The bump is
+ * needed because clients have seen the lost versions, and only a compaction makes them list again.
  * Returns the revision before the bump.
  *
- * The log comes first, because its transactions compare revisions from before the bump. All of it
- * is applied, since this member must be the only one from now on.
+ * The log is applied first, because its transactions compare revisions from before the bump. All of
+ * the log is applied, since this member must be the only member from now on.
  */
 export async function finishAfterLoss(
   backend: Backend,
@@ -67,7 +67,10 @@ export async function finishAfterLoss(
   return revision;
 }
 
-/** A transaction that compared a lost version could now take its other branch, and lose its writes. */
+/**
+ * Refuses a log with transactions. A transaction that compared a lost version could now take its
+ * other branch, and its writes would be lost.
+ */
 function refuseConditions(entries: readonly Entry[]): void {
   const isConditional = ({ type, data }: Entry): boolean =>
     type === EntryType.EntryNormal && decodeInternalRaftRequest(data).txn !== undefined;

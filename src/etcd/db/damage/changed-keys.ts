@@ -10,9 +10,12 @@ export type ChangedKeys = {
   readonly lines: readonly string[];
   /** Also counts the keys beyond `lines`. */
   readonly count: number;
-  /** The newest revision that the damaged index knows. */
+  /** The newest revision in the damaged index. */
   readonly lastRevision: number;
-  /** False if some keys could not be compared: their index records are damaged, or they are long. */
+  /**
+   * False if some keys could not be compared, because they are long or their index records are
+   * damaged.
+   */
   readonly isComplete: boolean;
 };
 

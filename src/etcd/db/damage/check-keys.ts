@@ -59,7 +59,7 @@ class KeysCheck {
   readonly #findings: Findings;
   readonly #progress: Progress;
   readonly #index: KeyIndex;
-  /** With damaged pages, a key that the index lacks may be alive. */
+  /** False if pages are damaged, because a key that the index lacks may then still be alive. */
   readonly #mayHoldOrphans: boolean;
   /** The number of lease keys confirmed by the index; any others are stale. */
   #attached = 0;
@@ -222,13 +222,15 @@ class KeysCheck {
     }
   }
 
-  /** True for a version that outlived its key's tombstone, whether or not the key is back. */
+  /**
+   * True for a version that outlived its key's tombstone, whether or not the key was created again.
+   */
   #isOrphan(at: Revision, newest: Uint8Array | undefined): boolean {
     if (!this.#mayHoldOrphans || at.main > this.#compactRevision) return false;
     try {
       return !newest || versionAt(this.#reads, newest, this.#compactRevision) === undefined;
     } catch {
-      // The key's later versions are damaged, which has its own finding.
+      // The key's later versions are damaged, which is reported as a finding of its own.
       return false;
     }
   }

@@ -45,8 +45,9 @@ export function checkLayout(reads: LmdbReads, findings: Findings, hasChecksums: 
 }
 
 /**
- * Cross-checks the contents of all tables, in a file or in memory. Only a state that neither etcd
- * nor its tools can make is damage: a conversion, a restore or a peer may bring any other.
+ * Cross-checks the contents of all tables, in a file or in memory. A state counts as damage only if
+ * neither etcd nor its tools can produce it. A conversion, a restore or a peer may bring any state
+ * that they can produce.
  */
 export function checkTables(reads: ReadTxn, findings: Findings, progress: Progress): TableStats {
   const compactRevision = checkMarks(reads, findings);
@@ -56,7 +57,8 @@ export function checkTables(reads: ReadTxn, findings: Findings, progress: Progre
   const members = checkMembers(reads, findings);
   checkEach(reads, 'alarm', findings, (key) => void decodeAlarmMember(key));
   const { index, term } = checkApplied(reads, findings);
-  // Before 3.5.16, etcd also compacted a deletion at the compacted revision, even the last one.
+  // Before 3.5.16, etcd also removed a deletion at the compacted revision, even if it was the
+  // newest record. The history may therefore end below the compacted revision.
   const lastRevision = Math.max(keys.lastRevision, compactRevision);
   const applied = { appliedIndex: index, appliedTerm: term };
   return { ...keys, lastRevision, compactRevision, ...applied, members };
@@ -102,8 +104,8 @@ function checkMarks(reads: ReadTxn, findings: Findings): number {
 }
 
 /**
- * `restore --bump-revision` schedules a compaction at a record without a key. It counts from the
- * history's last record, which may lie below the last compaction.
+ * `restore --bump-revision` schedules a compaction at a record without a key. The bump counts from
+ * the history's last record, so it may end below the last finished compaction.
  */
 function isBump(reads: ReadTxn, revision: number): boolean {
   const record = reads.get('history', historyKey(revision, 0));
@@ -175,7 +177,8 @@ function checkMembers(reads: ReadTxn, findings: Findings): readonly string[] {
     if (!/^[0-9a-f]{1,16}$/.test(utf8Text(key))) throw new Error('it is not a valid id');
   });
   checkEach(reads, 'meta', findings, (key, value) => {
-    // It need not match the members: etcdutl's restore leaves the former cluster's in place.
+    // The conf state need not match the members, because etcdutl's restore leaves the former
+    // cluster's conf state in place.
     if (equalBytes(key, confStateKey)) parseConfStateJson(utf8Text(value));
   });
   return members;

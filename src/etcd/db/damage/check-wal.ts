@@ -105,8 +105,9 @@ class WalCheck {
   /** True after a gap, when the next entry may have any index. */
   #isInterrupted = true;
   /**
-   * The log as it was before a leader's snapshot, until a commit index or an entry confirms that
-   * one. Go etcd writes the marker first, and after a crash in between goes on without it.
+   * The log's range before a leader's snapshot, kept until a commit index or an entry confirms the
+   * snapshot. Go etcd writes the snapshot's marker first. If it crashes before the confirmation, it
+   * goes on without the snapshot.
    */
   #beforeSnapshot: { readonly firstIndex: number; readonly lastIndex: number } | undefined;
 

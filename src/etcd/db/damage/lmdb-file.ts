@@ -29,7 +29,7 @@ export class LmdbFile {
   /** The readable meta records, newest first. */
   readonly metas: readonly Meta[];
   readonly metaProblems: readonly string[];
-  /** As the checkpoint says. */
+  /** Whether the records have checksums, according to the checkpoint. */
   readonly hasChecksums: boolean;
   readonly #fd: number;
   readonly #metaPages: Buffer;

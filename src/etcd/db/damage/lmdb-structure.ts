@@ -7,7 +7,9 @@ import type { LmdbFile } from './lmdb-file.ts';
 
 export type StructureStats = PageCounts & { readonly entries: number };
 
-/** Runs a member's walk over one state of an lmdb file, and also counts the pages that are lost. */
+/**
+ * Checks one state of an lmdb file with the walk that a member uses, and also counts lost pages.
+ */
 export function checkStructure(
   file: LmdbFile,
   meta: Meta,

@@ -60,7 +60,7 @@ export type SalvageResult = {
   readonly losses: readonly Loss[];
   /** The number of unreadable pages and records, excluding those cleared on request. */
   readonly unreadable: number;
-  /** Per table, how many entries its root counts that the copy lacks. */
+  /** For each table, the number of entries that its root counts and the copy lacks. */
   readonly lostEntries: Readonly<Record<string, number>>;
   /** Set if a rebuild has lost versions. The caller must then `finishAfterLoss`. */
   readonly changed: ChangedKeys | undefined;
@@ -84,14 +84,18 @@ export async function salvage(
   return await run.run();
 }
 
-/** An index that is made from the history would take orphaned versions for live keys. */
+/**
+ * Refuses a store with orphaned versions, because an index that is rebuilt from the history would
+ * take them for live keys.
+ */
 function refuseOrphans(file: LmdbFile, meta: Meta): void {
   const findings = new Findings();
   const onDamage = (): void => findings.damage('page', {}, 'unreadable');
   const reads = new LmdbReads(file, meta, { onDamage });
   if (!mayHoldOrphans(reads) || partialMark(reads) !== undefined) return;
   checkTables(reads, findings, noProgress);
-  // If anything else is wrong, the index proves nothing, and the member may not start.
+  // If anything else is wrong, surgery goes ahead: the index then cannot prove that a version is
+  // orphaned, and the member may be unable to start.
   if (findings.counts.size !== 1 || !findings.counts.has('orphan')) return;
   throw new DbRefusal(
     'the store has versions of deleted keys, which surgery would bring back: start the member, ' +
@@ -108,7 +112,10 @@ class Salvage {
   readonly #lostEntries: Record<string, number> = {};
   /** Pages already reported; many lookups can lead to the same one. */
   readonly #knownPages = new Set<number>();
-  /** Set for a partial state, whose later history belongs to entries that the log replays. */
+  /**
+   * Set if a commit is only partly in the file. The history after this key belongs to entries that
+   * the log replays.
+   */
   readonly #wholeUpTo: Uint8Array | undefined;
   readonly #file: LmdbFile;
   readonly #meta: Meta;
@@ -171,7 +178,10 @@ class Salvage {
     };
   }
 
-  /** A store that has lost a record must come back neither open to all, nor closed to all. */
+  /**
+   * A store that has lost an auth record must come back neither open to everyone nor closed to
+   * everyone.
+   */
   #mendAuthentication(txn: WriteTxn): void {
     const hasLost = (table: Bucket): boolean =>
       table in this.#lostEntries && !this.#plan.cleared.includes(table);
@@ -186,7 +196,7 @@ class Salvage {
     }
   }
 
-  /** The rebuild reads no index, so damage there is no loss. */
+  /** The rebuild does not read the old index, so damage there is not reported as a loss. */
   #changedKeys(): ChangedKeys {
     const reads = new LmdbReads(this.#file, this.#meta, { onDamage: () => {} });
     const entriesOf = (table: Bucket): number => reads.root(table)?.entries ?? 0;
@@ -241,7 +251,7 @@ class Salvage {
     this.#lost(table, this.#reads.root(table)?.entries ?? 0, copied);
   }
 
-  /** Pages are reused only across checkpoints. */
+  /** A page can be reused only after a checkpoint, so the copy makes checkpoints as it grows. */
   async #nextStep(): Promise<void> {
     if (this.#backend.growthSinceCheckpointBytes() > limits.checkpointGrowthBytesMax) {
       await this.#backend.checkpoint();
@@ -281,7 +291,10 @@ class Salvage {
     }
   }
 
-  /** A damaged record would get a new checksum in the copy, and nothing would find it again. */
+  /**
+   * A damaged record must not be copied. It would get a new checksum, and the damage could never be
+   * found again.
+   */
   #isIntact(table: Bucket, key: Uint8Array, value: Uint8Array): boolean {
     if (!this.#file.hasChecksums) return true;
     const side = isInline(table) ? undefined : this.#reads.get('checksums', sideKey(table, key));

@@ -201,7 +201,8 @@ function withoutSilentLoss(
   skips: boolean,
   howToSkip: string,
 ): SalvageResult {
-  // A lost write leaves only readable pages, and shows in the count.
+  // A write that the disk has lost leaves every page readable, and shows only in the count of
+  // entries.
   const lost = Math.max(salvaged.unreadable, salvaged.changed === undefined ? 0 : 1);
   if (lost === 0 || skips) return salvaged;
   const [first] = salvaged.losses;
@@ -266,8 +267,9 @@ async function operate(
 }
 
 /**
- * Returns the empty folder for the state. A crash here is safe: no member starts next to the
- * staging folder, and it is never mistaken for a state.
+ * Copies everything but the state into the staging folder, and returns the empty folder for the
+ * state. A crash here is safe, because no member starts next to a staging folder, and that folder
+ * is never mistaken for a state.
  */
 async function copyRest({ member, state }: StoreDir, staging: string): Promise<string> {
   await mkdir(staging, { recursive: true, mode: 0o700 });

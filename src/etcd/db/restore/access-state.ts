@@ -1,4 +1,6 @@
-/** The users, roles and switch for authentication of one moment, apart from any store. */
+/**
+ * The users, the roles and whether authentication is enabled, at one moment and outside any store.
+ */
 import { emptyBytes, latin1Text, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import { decodeRole, decodeUser, type Role, type User } from '../../../proto/generated/authpb.ts';
 import { rootName } from '../../state/auth/auth-info.ts';
@@ -22,7 +24,10 @@ export type AccessVersion = { readonly authRevision: number; readonly isEnabled:
 export type AccessUser = {
   readonly name: Uint8Array;
   readonly roles: readonly string[];
-  /** The hash, and whether the user may have one. Undefined if the source did not tell. */
+  /**
+   * The password hash, and whether the user may have a password. Undefined if the source did not
+   * report them.
+   */
   readonly login: Pick<User, 'password' | 'options'> | undefined;
 };
 
@@ -74,8 +79,9 @@ export function accessInStore(txn: ReadTxn): AccessState {
 }
 
 /**
- * Gives the users of `state` that lack a login the one that they had in the state before it. Going
- * through all known states in order keeps a deleted user's password from a new one of that name.
+ * Gives each user of `state` that lacks a login the login that it had in `before`. Apply this to
+ * all known states in order, so that a deleted user's password does not pass to a new user with the
+ * same name.
  */
 export function withLoginsOf(before: AccessState, state: AccessState): AccessState {
   const logins = new Map(before.users.map(({ name, login }) => [latin1Text(name), login]));
@@ -89,8 +95,8 @@ export function withLoginsOf(before: AccessState, state: AccessState): AccessSta
 const noLogin = { password: emptyBytes, options: { noPassword: false } };
 
 /**
- * Replaces the store's users and roles, if `state` is given. The auth revision grows by the bump of
- * the keys' revision, so that the JSON web tokens of the former cluster are stale.
+ * Replaces the store's users and roles, if `state` is given. The auth revision grows by the same
+ * bump as the keys' revision, so that the JSON web tokens of the former cluster become stale.
  */
 export function restoreAccess(txn: WriteTxn, state: AccessState | undefined, bump: number): void {
   if (state !== undefined) {

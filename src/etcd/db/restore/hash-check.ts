@@ -12,7 +12,7 @@ import {
   type SnapshotCheck,
 } from '../../storage/snap/snapshot-file.ts';
 
-/** A smaller file is hashed before a thread would have started. */
+/** A smaller file is hashed in less time than a thread takes to start. */
 const asideFileBytesMin = 32 * 1024 * 1024;
 const asideMemoryBytesMin = 256 * 1024 * 1024;
 
@@ -25,9 +25,9 @@ export type HashedFile = {
 
 /**
  * Runs `read` on a snapshot, and rejects if the file's hash is missing or wrong. A large file is
- * hashed meanwhile, so what `read` has made counts only once this resolves. A wrong hash aborts the
- * signal, and is reported instead of whatever the damage did to `read`. With `skipsHashCheck` the
- * check only warns.
+ * hashed while `read` runs, so the result of `read` is valid only once this resolves. A wrong hash
+ * aborts the signal, and is reported instead of any error that the damage caused in `read`. With
+ * `skipsHashCheck` the check only warns.
  */
 export async function withHashCheck<T>(
   { path, skipsHashCheck, log, progress }: HashedFile,
@@ -65,7 +65,10 @@ async function warnOfWrong(log: Log, checking: Promise<SnapshotCheck>): Promise<
   }
 }
 
-/** The messages are etcdutl's. A cut file adds that cause, since skipping the check cannot help. */
+/**
+ * The messages are etcdutl's. If the file does not even open, as when it is truncated, that cause
+ * is added, since skipping the check cannot help then.
+ */
 function refuseWrong(path: string, check: SnapshotCheck): void {
   if (check.kind === 'no-trailer') {
     throw new DbRefusal('snapshot missing hash but --skip-hash-check=false', damageOf(path));

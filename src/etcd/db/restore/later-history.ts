@@ -101,7 +101,7 @@ class Changes {
     this.#advance();
   }
 
-  /** Yields the entries that follow a snapshot ending at `saved`. */
+  /** Yields the entries that follow a snapshot that ends at revision `saved`. */
   *behind(saved: number): Iterable<Entry> {
     const { toRevision } = this.#history;
     this.#skipCompacted((next) => next.main <= Math.min(saved, toRevision));

@@ -8,7 +8,10 @@ import { type Entry, type LaterHistory, withLaterHistory } from './later-history
 
 export type PrefixKeys = {
   readonly count: number;
-  /** The prefix lacks its last slash, and so takes in others: `/a` has `/a/x`, and also `/ab/x`. */
+  /**
+   * True if the prefix lacks its last slash and so matches neighbouring prefixes. For example, `/a`
+   * matches `/a/x`, and also `/ab/x`.
+   */
   readonly hasNeighbours: boolean;
   /** Whether this entry of etcd's bucket `key` is the present value of one of the keys. */
   has(entry: Entry): boolean;

@@ -28,8 +28,8 @@ type Outcome = 'ok' | 'denied' | 'failed' | 'unknown';
 type AuditEntry = { readonly outcome: Outcome; readonly [field: string]: unknown };
 
 /**
- * The bounds of a line's `keys`. Further operations are only counted. A change lists twice as many
- * as a transaction has by default.
+ * The limits of a line's `keys`. Further operations are only counted. The line of a change lists up
+ * to twice as many operations as a transaction may have by default.
  */
 const changeBounds = { operationsMax: 256, bytesMax: 32 * 1024 };
 const rejectionBounds = { operationsMax: 16, bytesMax: 2 * 1024 };
@@ -43,9 +43,9 @@ const member = ({ ID }: { readonly ID: bigint }): object => ({ member: formatId(
 const urls = (all: readonly string[]): string[] => all.slice(0, urlsMax).map(escapedName);
 
 /**
- * The fields that are logged of each method without keys; a `read` is logged only if it is refused.
- * Each field is named here, so no password gets in by default, and a new method does not compile
- * without its row.
+ * The fields that are logged for each method that has no keys. A method marked `read` is logged
+ * only if it is refused. Each field is named here, so no password is logged by default, and a new
+ * method does not compile without its row.
  */
 const targets: {
   readonly [M in keyof Audited]: 'read' | Describe<ReturnType<Audited[M]['decodeRequest']>>;
@@ -101,9 +101,9 @@ const targets: {
     version: escapedName(version),
   }),
   MoveLeader: ({ targetID }) => member({ ID: targetID }),
-  // It changes nothing, but takes away a copy of everything.
+  // Snapshot changes nothing, but gives the caller a copy of everything.
   Snapshot: nothing,
-  // It takes away the password hashes.
+  // Access gives the caller the password hashes.
   Access: nothing,
   RaiseRevision: ({ revision }) => ({ revision }),
   Hash: 'read',
@@ -112,10 +112,10 @@ const targets: {
   ForgetLeader: ({ leaderId }) => member({ ID: leaderId }),
   Drain: nothing,
   Observe: 'read',
-  // It changes nothing in the cluster, and the drain that it may cause has a log line.
+  // ReportServing changes nothing in the cluster. If it causes a drain, the drain is logged.
   ReportServing: 'read',
   ReplicaState: 'read',
-  // The source's own log says who made these changes.
+  // The audit log of the source cluster says who made these changes.
   Replay: 'read',
   ChangeUsers: 'read',
   Promote: ({ promotion }) => ({ forced: promotion?.isForced === true }),
@@ -155,8 +155,8 @@ export function isRejection(outcome: Outcome): boolean {
 }
 
 /**
- * Cuts long keys until the list fits; a single operation stays whole. No operation is left out for
- * its size, so padding at the start of a transaction cannot hide a write at its end.
+ * Shortens long keys until the list fits. A single operation is never shortened. No operation is
+ * left out for its size, so padding at the start of a transaction cannot hide a write at its end.
  */
 function keyEntries(operations: readonly KeyOperation[], bytesMax: number): object[] {
   for (let keyBytesMax = nameBytesMax; ; keyBytesMax /= 2) {
@@ -181,7 +181,10 @@ function keyEntry({ kind, key, rangeEnd, lease }: KeyOperation, keyBytesMax: num
   };
 }
 
-/** After any other code, such as a timeout's or a full store's, the change may have been made. */
+/**
+ * The codes that prove that nothing changed. After any other code, such as that of a timeout or a
+ * full store, the change may have been made.
+ */
 const rejections: readonly number[] = [
   Code.invalidArgument,
   Code.failedPrecondition,
@@ -194,7 +197,8 @@ function outcomeOf({ error, method }: EndedCall): Outcome {
   const isDenied =
     isEtcdError(error, 'PermissionDenied', 'UserEmpty', 'InvalidAuthToken', 'AuthOldRevision') ||
     isEtcdError(error, 'AuthFailed', 'NoPasswordUser') ||
-    // Unless the request names a user, the missing one is the sender, named by a certificate.
+    // If the request does not name an existing user, the missing user is the sender, whose name
+    // came from a certificate.
     (isEtcdError(error, 'UserNotFound') && !/^User(?!Add|List)/.test(method));
   if (isDenied) return 'denied';
   const hasCode = error instanceof EtcdError || error instanceof StatusError;

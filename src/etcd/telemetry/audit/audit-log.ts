@@ -15,7 +15,10 @@ type AuditParts = {
 
 /** Lines wait for a slow or full output up to this size: about 20,000 of them. */
 const waitingBytesMax = 4 * 1024 * 1024;
-/** Room beyond that, for callers within their quota: one that fills the queue spares the others. */
+/**
+ * Further room for callers that are within their quota, so that a caller who fills the queue does
+ * not cost the others their lines.
+ */
 const reserveBytes = 1024 * 1024;
 const batchBytesMax = 256 * 1024;
 const retryMsMax = 500;
@@ -24,12 +27,12 @@ const warnEveryMs = 60_000;
 const closeMs = 2_000;
 
 /**
- * Writes a JSON line for each change and refusal. No request waits for it: when the output falls
- * too far behind, lines are dropped, and one line in their place says how many. A crash loses the
- * lines that were still waiting.
+ * Writes a JSON line for each change and refusal. No request waits for its line. When the output
+ * falls too far behind, lines are dropped, and one line in their place says how many. A crash loses
+ * the lines that were still waiting.
  *
- * A rejected request needs no rights, so its line counts against its caller's quota. Otherwise an
- * unauthenticated client could rotate every other line out of the files.
+ * Anyone can send a request that is rejected, so its line counts against its caller's quota.
+ * Otherwise an unauthenticated client could rotate every other line out of the files.
  */
 export class AuditLog implements CallObserver {
   readonly #parts: AuditParts;
@@ -81,7 +84,8 @@ export class AuditLog implements CallObserver {
     this.#quotas.endPeriod();
     if (this.#writing === undefined) return output.close();
     log.warn('the last lines of the audit log are lost', { bytes: this.#waitingBytes });
-    // A descriptor that is closed under a write could be another file's by then.
+    // The descriptor is closed only after the pending write. Otherwise it could be reused for
+    // another file before that write runs.
     void this.#writing.then(() => output.close());
   }
 

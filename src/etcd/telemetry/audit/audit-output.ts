@@ -6,7 +6,10 @@ import { openToWrite, withoutBlocking } from '../logging/log-outputs.ts';
 import { RotatingFile } from '../logging/rotating-file.ts';
 
 export interface AuditOutput {
-  /** Writes off the event loop, and resolves with the number of bytes taken. One at a time. */
+  /**
+   * Writes off the event loop, and resolves with the number of bytes written. Calls must not
+   * overlap.
+   */
   append(bytes: Buffer, startsLine: boolean): Promise<number>;
   close(): void;
 }
@@ -34,7 +37,10 @@ export function openAuditOutput({ path, ...sizes }: AuditSettings, clock: Clock)
   }
 }
 
-/** Throws if the output cannot be opened. A pipe is left alone: its reader would see it end. */
+/**
+ * Throws if the output cannot be opened. A pipe is not tried, because its reader would take the
+ * close for the end of the log.
+ */
 export function checkAuditOutput(settings: AuditSettings | undefined, clock: Clock): void {
   if (settings === undefined || isPipe(settings.path)) return;
   openAuditOutput(settings, clock).close();

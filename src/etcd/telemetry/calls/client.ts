@@ -1,6 +1,6 @@
 import { escapedName } from './names.ts';
 
-/** The sender of a call. All of it is safe to show. */
+/** The sender of a call. All fields are safe to show. */
 export type Client = {
   /** Empty without a valid token or a certificate. */
   readonly user: string;

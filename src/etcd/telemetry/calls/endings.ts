@@ -18,7 +18,10 @@ type Period = { readonly startMs: number; lines: number; unlogged: number };
 
 /** Counts and logs the connections and calls that the member itself ends (ending-reasons.ts). */
 export class Endings {
-  /** For the metric. It has every reason from the start, so that the first one shows as a rise. */
+  /**
+   * The totals for the metric. Every reason starts at 0, so that its first occurrence shows as a
+   * rise.
+   */
   readonly totals = Object.fromEntries(
     Object.keys(endingRows).map((reason) => [reason, 0]),
   ) as Record<EndingReason, number>;
@@ -54,7 +57,9 @@ export class Endings {
     this.totals[reason] += 1;
   }
 
-  /** Is told of every error that a client gets, and reports those that are the member's choice. */
+  /**
+   * Called with every error that a client gets. Reports the errors that the member chose to cause.
+   */
   callFailed(error: unknown, path: string, remote: string | undefined): void {
     const reason = reasonOf(error);
     if (reason === undefined) return;
@@ -64,7 +69,10 @@ export class Endings {
 
 const marks = new WeakMap<Error, { reason: EndingReason; fields: LogFields }>();
 
-/** Marks an error whose code and message, being etcd's, do not tell why the member chose it. */
+/**
+ * Attaches a reason to an error whose code and message must be etcd's and so do not tell the
+ * reason.
+ */
 export function endedFor<E extends Error>(
   reason: EndingReason,
   error: E,
@@ -82,7 +90,7 @@ function reasonOf(error: unknown): EndingReason | undefined {
   if (error instanceof OutageError) return 'unhealthy';
   if (error instanceof PrefixQuotaError) return undefined;
   if (error instanceof StatusError) {
-    // The errors of this code that concern requests are all marked.
+    // Errors with this code that concern a request are all marked, so this one concerns a response.
     if (error.code === Code.resourceExhausted) return 'response-too-large';
     // A lock or an election wraps the errors of the calls that it makes.
     return reasonOf(error.cause);

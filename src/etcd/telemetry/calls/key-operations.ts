@@ -1,4 +1,4 @@
-/** What a request does to keys. Values stop here: only their sizes are passed on. */
+/** What a request does to keys. Values are never passed on, only their sizes. */
 import { emptyBytes } from '../../../base/bytes.ts';
 import { VarintReader } from '../../../proto/fields.ts';
 import type {
@@ -12,7 +12,7 @@ import { truncatedKey } from './names.ts';
 
 export type KeyOperation = {
   readonly kind: 'range' | 'put' | 'delete' | 'compare';
-  /** Kept keys; see names.ts. */
+  /** Truncated keys; see names.ts. */
   readonly key: string;
   readonly rangeEnd: string;
   /** The size of the key and the value. */
@@ -50,7 +50,10 @@ export function isWrite({ kind }: KeyOperation): boolean {
   return kind === 'put' || kind === 'delete';
 }
 
-/** The operations that ran according to the response; without one, all that the plan has. */
+/**
+ * The operations that ran according to the response. Without a response, all operations of the
+ * plan.
+ */
 export function operationsOf(plan: Plan, response: Uint8Array | undefined): KeyOperation[] {
   if (plan === undefined) return [];
   if (plan.kind !== 'txn') return [plan];
@@ -113,7 +116,7 @@ const SUCCEEDED_TAG = 0x10;
 const RESPONSES_TAG = 0x1a;
 const LENGTH_DELIMITED = 2;
 
-/** A number among the fields of one of our own responses, whose keys need not be decoded for it. */
+/** Reads one numeric field from one of our own encoded responses, without decoding its keys. */
 export function numberIn(message: Uint8Array, wantedTag: number): number {
   const reader = new VarintReader();
   for (reader.start(message, 0); reader.at < message.length; ) {

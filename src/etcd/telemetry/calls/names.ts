@@ -22,7 +22,7 @@ export function escapedKey(kept: string, bytesMax = nameBytesMax): string {
   return plain.test(kept) ? kept : quoted(Buffer.from(kept, 'latin1')).slice(1, -1);
 }
 
-/** The same for the name of a user or role, or for a key's bytes. */
+/** Truncates and escapes the name of a user or role, or a key's bytes. */
 export function escapedName(name: string | Uint8Array): string {
   if (typeof name !== 'string') return escapedKey(truncatedKey(name));
   if (name.length <= nameBytesMax && plain.test(name)) return name;

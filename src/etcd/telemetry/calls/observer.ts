@@ -20,7 +20,7 @@ export type EndedCall = {
   readonly revision: number;
 };
 
-/** It runs inside the apply of an entry, so it must neither throw nor block. */
+/** An observer runs while an entry is being applied, so it must neither throw nor block. */
 export interface CallObserver {
   ended(call: EndedCall): void;
 }

@@ -24,8 +24,8 @@ const priorities: Readonly<Record<string, number>> = {
 };
 
 /**
- * Writes to the journal through systemd's own program, because Node lacks Unix datagram sockets.
- * Lines go to the fallback after that program has ended, and while its backlog in memory is full.
+ * Writes to the journal through systemd-cat, because Node lacks Unix datagram sockets. Lines go to
+ * `fallback` after systemd-cat has ended, and while too many lines are waiting for it.
  */
 export function openJournal(journal: Journal, fallback: LogDestination): LogDestination {
   try {

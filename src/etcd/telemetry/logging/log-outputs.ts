@@ -83,8 +83,9 @@ export function openToWrite(path: string): number {
 
 /**
  * Returns a non-blocking descriptor for the same output. The output is reopened, because other
- * writers, such as the parent shell, expect theirs to keep blocking. If it cannot be reopened (a
- * socket, another user's pipe), the shared descriptor is changed, as Node does for its own streams.
+ * writers, such as the parent shell, expect their descriptor to keep blocking. If the output cannot
+ * be reopened (a socket, another user's pipe), the shared descriptor is changed, as Node does for
+ * its own streams.
  */
 export function withoutBlocking(fd: 1 | 2): number {
   if (fstatSync(fd).isFile()) return fd;

@@ -21,7 +21,8 @@ export async function notifyReady(
     log.info('successfully notified init daemon');
     return;
   }
-  // Some failures to start a program are thrown, and without descriptors there is no pipe.
+  // `spawn` throws some failures instead of emitting them. And if descriptors have run out, the
+  // child has no pipe.
   const failure = await run(program, args).catch((error: unknown) => String(error));
   if (failure === undefined)
     log.info('successfully notified init daemon', noteFor(process.getuid?.()));

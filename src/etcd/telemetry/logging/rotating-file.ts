@@ -91,7 +91,8 @@ export class RotatingFile {
     let fd: number;
     try {
       const backup = backupPath(this.#path, this.#clock.wallMs(), this.#rotation);
-      // A file that was deleted or moved must be let go too, or it would grow without end.
+      // If the file was deleted or moved, a new one is still opened. The old one would otherwise
+      // grow without end.
       if (existsSync(this.#path)) renameSync(this.#path, backup);
       fd = openSync(this.#path, 'a', mode);
     } catch {

@@ -4,9 +4,9 @@ import { systemClock } from '../../../base/clock.ts';
 import { everyShared, type TimerClock } from '../../../base/shared-timer.ts';
 import type { Family } from './instruments.ts';
 
-/** The default heartbeat, so that measuring the event loop's lag wakes no member. */
+/** The same as the default heartbeat, so that measuring the event loop's lag adds no wake-ups. */
 const LAG_SAMPLE_MS = 100;
-/** prom-client cannot be told to start no timer of its own. */
+/** prom-client always starts a timer of its own, so it gets the longest possible interval. */
 const NEVER_MS = 2 ** 31 - 1;
 
 type CollectingGauge = Gauge & { collect: () => void };
@@ -38,7 +38,10 @@ export class Exposition {
     return await this.#registry.metrics();
   }
 
-  /** Replaces prom-client's figures by the lateness of a shared timer since the last scrape. */
+  /**
+   * Replaces prom-client's figures for the event loop's lag. Ours measure how late a shared timer
+   * has fired since the last scrape.
+   */
   #reportLag(clock: TimerClock): void {
     const micros = createHistogram();
     let lastMs = clock.monotonicMs();

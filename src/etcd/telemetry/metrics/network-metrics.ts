@@ -7,7 +7,7 @@ export type NetworkMetrics = ReturnType<typeof networkMetrics>;
 export function networkMetrics(make: Instruments) {
   const transfer = exponentialBuckets(0.1, 10);
   return {
-    // Never counted, and not by etcd 3.7 either: docs/reference/metrics.md says why.
+    // This is never counted, here or in etcd 3.7. docs/reference/metrics.md says why.
     streamFailures: make.counter(
       'etcd_network_server_stream_failures_total',
       'Client streams that broke while sending or receiving.',

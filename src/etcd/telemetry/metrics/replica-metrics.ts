@@ -40,7 +40,7 @@ export function sampleReplica(
   revision: number,
   nowMs: number,
 ): void {
-  // The record keeps its last report and its stop after a promotion, when they mean nothing.
+  // After a promotion the record still has its last report and its stop, but they no longer apply.
   const active = record?.promotion === undefined ? record : undefined;
   const { sourceRevision = 0 } = active?.report ?? {};
   metrics.active.set(record && (active ? 1 : 0));

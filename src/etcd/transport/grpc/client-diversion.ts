@@ -4,23 +4,26 @@ import { isRefusal } from '../../../proto/errors.ts';
 import { socketAddresses } from '../socket-addresses.ts';
 
 /**
- * etcd's client waits half a second after a failed renewal, and may then have to log in. Other
- * holds are shorter, because they also delay a probe over HTTP/2 from the client's address.
+ * How long new connections are held. etcd's client waits half a second after a failed lease
+ * renewal, and may then have to log in. After other calls the hold is shorter, because it also
+ * delays any HTTP/2 probe from the client's address.
  */
 const HOLD_MS = { renewal: 1_000, other: 400 };
 
 /**
- * Makes a client's next call go to another member, after a draining one has refused a call.
+ * Makes a client's next call go to another member, after this member has refused a call because it
+ * is draining.
  *
- * gRPC skips only a member to which it is still connecting. So the client's connection is
- * dismissed, and its next one gets no answer for a while. A client that names several members then
- * uses the others, and one that names only this member waits instead of spinning on refusals.
+ * gRPC skips a member only while it is still connecting to that member. So the client's connection
+ * is dismissed, and its next connection is held: it gets no answer for a while. A client with
+ * several endpoints then uses the others. A client with only this endpoint waits, instead of
+ * spinning on refusals.
  */
 export class ClientDiversion {
   readonly #clock: Clock;
-  /** Dismisses the connection from an address and port. */
+  /** For each remote `address:port`, the function that dismisses its connection. */
   readonly #dismissals = new Map<string, () => void>();
-  /** The hosts whose new connections are held, each with the time at which that ends. */
+  /** The hosts whose new connections are held, each with the time at which the hold ends. */
   readonly #heldUntilMs = new Map<string, number>();
 
   constructor(clock: Clock) {

@@ -13,8 +13,8 @@ import { messageTooLarge } from '../status.ts';
 export const MESSAGE_PREFIX_BYTES = 5;
 const FIRST_CAPACITY_BYTES = 4_096;
 /**
- * Each step of growth is an allocation and a copy, so a buffer grows by this factor while its
- * connection holds less than a share of its limit. Otherwise it doubles.
+ * Each step of growth costs an allocation and a copy. So a buffer grows by `factor` while its
+ * connection holds less than `share` of its limit. Otherwise the buffer doubles.
  */
 const FAST_GROWTH = { factor: 16, share: 1 / 32 };
 
@@ -23,7 +23,7 @@ export type MessageEncoding = 'identity' | 'gzip';
 export type MessageReaderOptions = {
   readonly bytesMax: number;
   readonly encoding: MessageEncoding;
-  /** Accounts for buffered bytes; returns false if they exceed that share of the limit. */
+  /** Counts buffered bytes. Returns false if they exceed `share` of the connection's limit. */
   readonly retain: (bytes: number, share?: number) => boolean;
 };
 
@@ -150,7 +150,7 @@ export function messagePrefix(length: number): Uint8Array {
   return prefixScratch;
 }
 
-/** Writes that prefix at the start of `into`. */
+/** Writes the prefix of an uncompressed message at the start of `into`. */
 export function writeMessagePrefix(into: Uint8Array, length: number): void {
   into[0] = 0;
   into[1] = length >>> 24;

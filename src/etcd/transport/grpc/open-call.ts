@@ -29,7 +29,7 @@ export interface CallOwner {
   readonly certificate: UserCertificate | undefined;
   enter(call: WaitingCall): void;
   leave(call: WaitingCall): void;
-  /** Converts an error to the caller's status and reports it if it is no plain answer. */
+  /** Converts an error to the status for the caller. Reports it unless it is an ordinary answer. */
   answerTo(error: unknown, rpc: Rpc, remote: string | undefined): Status;
 }
 
@@ -99,9 +99,12 @@ export class OpenCall implements Call {
 }
 
 /**
- * Ends a call that has sent nothing yet. One that was refused before it had any effect ends so that
- * its client repeats it. gRPC does that after REFUSED_STREAM, but only once, and may pick the same
- * member again. etcd's Go client, known by its metadata, has a status on which it keeps trying.
+ * Ends a call that has sent nothing yet.
+ *
+ * A call that was refused before it had any effect is ended in a way that makes its client retry.
+ * gRPC retries after REFUSED_STREAM, but only once, and may pick the same member again. etcd's Go
+ * client keeps retrying after one particular status, so it gets that status instead. It is
+ * recognized by its metadata.
  */
 export function sendStatus(stream: Http2Stream, call: Call, status: Status, error: unknown): void {
   if (!isRefusal(error)) return stream.sendHeaders(trailersOnly(status), true);

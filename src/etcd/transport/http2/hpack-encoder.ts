@@ -2,14 +2,16 @@ import type { HeaderFields } from './hpack-decoder.ts';
 import { HpackTable, headerTableBytesDefault } from './hpack-table.ts';
 import { encodeHuffman, huffmanLength } from './huffman.ts';
 
-/** A header block's fields. `isCommon` ones join the dynamic table and are encoded once. */
+/**
+ * A header block's fields. With `isCommon` they join the dynamic table and are encoded only once.
+ */
 export type HeaderList = { readonly fields: HeaderFields; readonly isCommon: boolean };
 
 type CachedBlock = { readonly list: HeaderList; generation: number; bytes: Uint8Array };
 
 /**
- * Writes header blocks (layout: hpack-decoder.ts). Encoding changes the table that the peer
- * mirrors: a block must be sent, and in the order of encoding.
+ * Writes header blocks; hpack-decoder.ts has the layout. Encoding changes the table that the peer
+ * mirrors, so every encoded block must be sent, in the order of encoding.
  */
 export class HpackEncoder {
   readonly #table = new HpackTable();

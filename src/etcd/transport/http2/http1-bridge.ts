@@ -51,8 +51,8 @@ class BridgedRequest implements StreamReader {
     this.#stream = stream;
     this.#clock = clock;
     const [ours, theirs] = duplexPair();
-    // Unlike a socket's, one end of a pair does not close with the other. The server must learn
-    // that the client has left, and the client that its response was cut off.
+    // Unlike a socket, one end of a pair does not close when the other does. But the server must
+    // learn that the client has left, and the client must learn that its response was cut off.
     ours.once('close', () => theirs.destroy());
     theirs.once('close', () => ours.destroy());
     inheritAddresses(theirs, stream.ends);

@@ -58,7 +58,7 @@ export function encodeHuffman(text: string, into: Uint8Array, at: number): numbe
   let pendingBits = 0;
   for (let i = 0; i < text.length; i++) {
     const symbol = text.charCodeAt(i) & 0xff;
-    // At most 7 + 30 bits: more than a 32-bit integer holds, so plain arithmetic.
+    // There may be 7 + 30 bits, more than a 32-bit integer holds, so shifts cannot be used.
     pending = pending * 2 ** bitsOf(symbol) + (codes[symbol] as number);
     pendingBits += bitsOf(symbol);
     while (pendingBits >= 8) {

@@ -51,7 +51,10 @@ export class Output {
   #partsBytes = 0;
   /** Oldest first. */
   #full: FullBlock[] = [];
-  /** Chunks that end a loan, with their end offsets in the output. Oldest first. */
+  /**
+   * Chunks whose lent buffer can be returned once they are sent, each with its end offset in the
+   * output. Oldest first.
+   */
   #lent: { readonly chunk: Uint8Array; readonly end: number }[] = [];
   /** Total bytes written to the socket. */
   #writtenBytes = 0;
@@ -99,7 +102,10 @@ export class Output {
     this.#partsBytes += bytes.length;
   }
 
-  /** Notes that all of a response's chunk is in the output. `reclaim` returns a lent buffer. */
+  /**
+   * Notes that a response's chunk is completely in the output. If its buffer is lent, `reclaim`
+   * returns the buffer once the chunk is sent.
+   */
   chunkEnded(chunk: Uint8Array): void {
     if (endsLoan(chunk)) this.#lent.push({ chunk, end: this.#writtenBytes + this.#partsBytes });
   }

@@ -199,7 +199,7 @@ export class Receiver<Head> implements FrameSink {
     if (streamId > this.#streams.lastId) return;
     const stream = this.#streams.get(streamId);
     if (stream !== undefined && !stream.isRemoteEnded) return;
-    // Trailers may cross our own end of the stream.
+    // The peer's trailers may have been under way when we ended the stream.
     if (stream === undefined && this.#streams.isIgnored(streamId)) return;
     if (stream !== undefined || this.#streams.wasClosed(streamId)) {
       throw new ConnectionError(ErrorCode.streamClosed, 'HEADERS on a closed stream');

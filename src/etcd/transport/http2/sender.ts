@@ -27,9 +27,9 @@ const BYTEWISE_MAX = 48;
 const emptyPayload = new Uint8Array(0);
 
 /**
- * The sending side of a connection: frames are written into the output as soon as the peer's
- * windows and the socket have room, else the bytes wait with their stream. Streams with bytes and
- * an open window take turns, a frame each.
+ * The sending side of a connection. Frames are written into the output as soon as the peer's
+ * windows and the socket have room. Until then the bytes wait in their stream's queue. Streams that
+ * have bytes and an open window take turns, one frame each.
  */
 export class Sender {
   readonly #output: Output;

@@ -21,7 +21,10 @@ import { Http2Stream, type StreamOwner } from './stream.ts';
 import { TokenBucket } from './token-bucket.ts';
 
 const STREAM_ID_MAX = 0x7fffffff;
-/** Streams are counted in batches, and the first with their connection, to spare each request that. */
+/**
+ * The memory account counts streams in batches, so that most requests need not touch it. The first
+ * streams are included in the cost of their connection.
+ */
 const FREE_STREAMS = 2;
 const COUNTED_TOGETHER = 8;
 
@@ -49,14 +52,17 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
   readonly #closed = new ClosedStreams();
   readonly #resets = new TokenBucket(limits.http2Resets);
   #lastId = 0;
-  /** A burst can have more refused streams, with frames under way, than `#closed` remembers. */
+  /**
+   * A burst can have more refused streams than `#closed` remembers, and their frames may still be
+   * under way.
+   */
   #lastRefusedId = 0;
   /** Streams with higher identifiers are ignored, as our GOAWAY announced. */
   #lastIdServed = STREAM_ID_MAX;
   /** The number of handlers still running for aborted streams. */
   #orphans = 0;
   readonly #client: Client;
-  /** The streams that the memory account knows of. */
+  /** The number of streams that the memory account has counted. */
   #countedStreams = 0;
   readonly #requests: InboundMemory;
   readonly #responses: MemoryHold;
@@ -116,7 +122,8 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
     }
     const isFull = this.#open.size + this.#orphans >= this.#parts.concurrentStreamsMax;
     if (isFull || !this.#countStream()) {
-      // This is no reset of the peer's: it wastes no work, and may be none of the peer's doing.
+      // This does not count as a reset by the peer. It wastes no work, and may not be the peer's
+      // fault.
       this.#lastRefusedId = id;
       this.report(isFull ? 'too-many-streams' : 'too-much-open');
       this.sender.resetStream(id, ErrorCode.refusedStream);
@@ -132,8 +139,8 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
   }
 
   /**
-   * Resets a stream after an error. This counts as a peer's reset: provoking ours is the same
-   * attack.
+   * Resets a stream after an error. This counts as a reset by the peer, because provoking our
+   * resets is the same attack as sending them.
    */
   fail(id: number, code: ErrorCode): void {
     this.#countReset();
@@ -147,8 +154,8 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
   }
 
   /**
-   * Resets that follow their requests at once are rate-limited: they are free for the peer and
-   * waste our work. A call that has waited was bounded by the limit of open streams meanwhile.
+   * Resets that follow their requests at once are rate-limited, because they cost the peer nothing
+   * and waste our work. Later resets need no limit, since the limit of open streams bounds them.
    */
   peerReset(id: number): void {
     const stream = this.#open.get(id);
@@ -246,7 +253,7 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
     return true;
   }
 
-  /** Tells the account what waits for the peer. */
+  /** Tells the memory account how many bytes are waiting to be sent to the peer. */
   countUnsent(): void {
     this.#responses.set(this.sender.queuedBytes + this.#parts.output.heldBytes);
   }

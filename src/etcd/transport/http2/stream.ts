@@ -46,7 +46,7 @@ export type SendQueue = {
   trailers: HeaderList | undefined;
   /** A writer is waiting for room. */
   isAwaited: boolean;
-  /** True if the queue is new, or has sent something, since the last look for stalled streams. */
+  /** True if the queue is new or has sent something since the last check for stalled streams. */
   hasMoved: boolean;
 };
 
@@ -59,7 +59,7 @@ export class Http2Stream {
   /** Our END_STREAM is sent or queued. */
   isLocalEnded = false;
   hasAnswered = false;
-  /** Whole monotonic milliseconds, which take no allocation. */
+  /** The monotonic time in whole milliseconds, because storing an integer needs no allocation. */
   openedMs = 0;
   sendWindow: number;
   queue: SendQueue | undefined;
@@ -100,9 +100,10 @@ export class Http2Stream {
   }
 
   /**
-   * The usual answer in one go: headers, a body that is the first `startBytes` of `start` and then
-   * `rest`, trailers. `start` is copied at once, `rest` must not change any more. Returns false,
-   * and sends nothing, if it would have to wait and there is no memory for that.
+   * Sends the usual response in one call: headers, body and trailers. The body is the first
+   * `startBytes` of `start`, followed by `rest`. `start` is copied at once, and `rest` must not
+   * change afterwards. Returns false, and sends nothing, if the response would have to wait and
+   * there is no memory for that.
    */
   sendAnswer(
     head: HeaderList,

@@ -32,7 +32,7 @@ export class CertificateFiles {
     this.#context = this.#read();
   }
 
-  /** Reloads the files if they have changed; the result is another object then. */
+  /** Returns the current context. If the files have changed, it reloads them into a new object. */
   context(): TlsContext {
     const stamp = this.#currentStamp();
     if (stamp === this.#stamp) return this.#context;

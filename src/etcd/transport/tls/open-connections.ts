@@ -10,8 +10,9 @@ import type { CertificateFiles } from './certificate-files.ts';
 const CHECK_MS = 1_000;
 
 /**
- * Closes the connections whose other side was trusted through a CA that the CA file no longer has.
- * etcd judges a certificate only at the handshake, so there a leaked one keeps its watches.
+ * Closes connections whose other side was trusted through a CA that the CA file no longer has. etcd
+ * checks a certificate only at the handshake, so with etcd the holder of a leaked certificate keeps
+ * its watches.
  */
 export class OpenConnections {
   readonly #files: CertificateFiles;
@@ -19,7 +20,7 @@ export class OpenConnections {
   readonly #endings: Endings;
   /** The kind of connections, for log lines. */
   readonly #endpoint: string;
-  /** Each with the files that it was last judged by. */
+  /** Each open connection, with the files against which it was last checked. */
   readonly #open = new Map<TLSSocket, TlsContext>();
   #lastSeen: TlsContext | undefined;
   #isChecking = false;
@@ -48,12 +49,15 @@ export class OpenConnections {
   #tick(): void {
     if (this.#isChecking) return;
     const context = this.#files.context();
-    // A CA file that is being rewritten in place is briefly incomplete.
+    // The files must be the same at two ticks, because a CA file that is being rewritten in place
+    // is briefly incomplete.
     if (context === this.#lastSeen) void this.#check(context);
     this.#lastSeen = context;
   }
 
-  /** Each verdict verifies signatures, so it takes a turn of its own. */
+  /**
+   * Checking a connection verifies signatures, so each check gets its own turn of the event loop.
+   */
   async #check(context: TlsContext): Promise<void> {
     this.#isChecking = true;
     let connections = 0;

@@ -1,4 +1,4 @@
-/** What etcd asks of a trusted certificate besides: its names, its address, no revocation. */
+/** etcd's further checks of a trusted certificate: its names, its address and its revocation. */
 import { readFile } from 'node:fs/promises';
 import type { NameLookup } from '../../../base/net/name-lookup.ts';
 import type { PeerCertificates } from '../../../base/net/tls-context.ts';
@@ -58,9 +58,9 @@ async function addressProblem(
 }
 
 /**
- * Returns undefined as soon as one name proves to be the address's, and otherwise the failed
- * lookups. All run at once, because members often share a certificate that names a dead one too.
- * Only the reverse lookup can match a wildcard.
+ * Returns undefined as soon as one name is found to belong to the address. Otherwise returns the
+ * errors of the failed lookups. All lookups run at once, because members often share a certificate
+ * that also names a dead member. Only the reverse lookup can match a wildcard.
  */
 async function resolveTo(
   dnsNames: readonly string[],
