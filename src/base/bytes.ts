@@ -1,7 +1,7 @@
 /** Byte strings: etcd compares keys bytewise everywhere, so these are the only comparisons used. */
 const EMPTY = new Uint8Array(0);
 const encoder = new TextEncoder();
-/** A byte order mark is part of the text: two names may differ in nothing else. */
+/** A byte order mark is kept as part of the text, because two names may differ in nothing else. */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 export const emptyBytes: Uint8Array = EMPTY;

@@ -1,4 +1,4 @@
-/** Time as an argument: everything that waits or reads a clock takes one of these. */
+/** The source of time. Everything that waits or reads the time takes a Clock as an argument. */
 export interface Clock {
   /** Wall time, Unix milliseconds. May jump. */
   wallMs(): number;

@@ -8,7 +8,7 @@ export interface Cursor {
   /** Owned by the cursor and valid until `next`. */
   readonly key: Uint8Array;
   readonly valueBytes: number;
-  /** By how many bytes an earlier pass that only measured has overestimated this entry. */
+  /** The number of bytes by which an earlier, measuring pass has overestimated this entry. */
   readonly spareBytes?: number;
   /** Copies the value's bytes from `start` up to `end` into `target` at `at`. */
   copyValue(target: Uint8Array, at: number, start: number, end: number): void;
@@ -33,9 +33,9 @@ export type TakeEntry = (
 const scratchEntry = Buffer.allocUnsafeSlow(64 * 1024);
 
 /**
- * Passes the next entries to `visit`, the fastest way that the cursor has, until `visit` returns
- * false: that entry is the last one. Returns false if the cursor has ended. The bytes are valid
- * during the call, which must not visit another cursor.
+ * Passes the next entries to `visit`, in the fastest way that the cursor has. It stops after the
+ * entry for which `visit` returns false. Returns false if the cursor has ended. The bytes are valid
+ * only during the call of `visit`, which must not visit another cursor.
  */
 export function visitEntries(cursor: Cursor, visit: TakeEntry): boolean {
   let goesOn = true;

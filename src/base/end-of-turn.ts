@@ -23,7 +23,7 @@ export function whenAllIsRead(work: () => void): void {
   setImmediate(() => setImmediate(work));
 }
 
-/** Runs the work in this turn, once the promises that are due and their successors have run. */
+/** Runs the work in this turn, after the pending promise callbacks and those that they queue. */
 export function afterPromises(work: () => void): void {
   queueMicrotask(() => process.nextTick(work));
 }
@@ -38,8 +38,8 @@ export function yieldToLoop(): Promise<void> {
 let turnEnd: Promise<void> | undefined;
 
 /**
- * Resolves after this turn's socket reads, for all callers at once. Whatever has arrived by the
- * first of two waits in a row has been read after the second.
+ * Resolves after this turn's socket reads, for all callers at once. Awaiting it twice in a row
+ * ensures that all input which had arrived before the first wait has been read.
  */
 export function sharedEndOfTurn(): Promise<void> {
   turnEnd ??= new Promise((resolve) => {

@@ -40,8 +40,9 @@ export class Pace {
   }
 
   /**
-   * Runs a pause of the caller's own, which does not count as work. Earlier rests count towards
-   * `ms`, each of them once, and `sleep` gets what is left.
+   * Runs a pause that the caller wants for its own reasons. The pause does not count as work. Time
+   * already spent resting is deducted from `ms`, each rest only once, and `sleep` gets the
+   * remainder.
    */
   async pause(ms: number, sleep: (ms: number) => Promise<void>): Promise<void> {
     const { clock } = this.#parts;

@@ -10,7 +10,10 @@ export class StepSize {
     this.count = bounds.min;
   }
 
-  /** A step of `count` items took `ms`. One that was short of items says nothing by being quick. */
+  /**
+   * Records that a step of `count` items took `ms`. A step with fewer items than allowed may be
+   * quick for that reason alone, so the size grows only to twice the items that were done.
+   */
   took(count: number, ms: number): void {
     const { min, max, quickMs } = this.#bounds;
     const wanted = ms < quickMs ? Math.max(this.count, 2 * count) : count >> 2;

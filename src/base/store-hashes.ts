@@ -17,7 +17,10 @@ export function isCopyIn(origin: { readonly storeKind: string } | undefined): bo
   return origin?.storeKind ? origin.storeKind !== 'original' : undefined;
 }
 
-/** For each started GiB of a store. With small keys on a network disk, each key can cost a read. */
+/**
+ * The time allowed for each GiB of a store, rounded up. With small keys on a network disk, each key
+ * can cost a read.
+ */
 const hashMsPerGib = 10 * 60_000;
 
 export function hashTimeoutMs(storeBytes: number): number {
@@ -25,8 +28,9 @@ export function hashTimeoutMs(storeBytes: number): number {
 }
 
 /**
- * The argument that makes a member read its store at `revision`. Asked for its compacted revision
- * by number, a member refuses, or repeats the hash that it has kept of that compaction.
+ * The revision to ask for so that a member reads its store at `revision`. If a member is asked for
+ * its compacted revision by number, it refuses, or repeats the hash that it has kept from that
+ * compaction. So 0, the current revision, is used in that case.
  */
 export function revisionToHash(revision: number, compactRevision: number): number {
   return revision === compactRevision ? 0 : revision;
@@ -47,17 +51,22 @@ export function areComparable(a: StoreHash, b: StoreHash): boolean {
 }
 
 export type Tally<T> = {
-  /** The largest group of comparable hashes; empty unless it has two. */
+  /** The largest group of comparable hashes. Empty unless the group has at least two. */
   readonly compared: readonly T[];
-  /** Those that are equal, if they are all voters, or more than half even without the copies. */
+  /**
+   * The largest group of equal hashes, if it includes all voters, or more than half of them without
+   * counting copies. Otherwise empty.
+   */
   readonly majority: readonly T[];
-  /** Those that differ from the majority. Without a majority, any of them may be wrong. */
+  /** The hashes that differ from the majority. Without a majority, any of them may be wrong. */
   readonly differing: readonly T[];
 };
 
 /**
- * A copy has the damage of its source, so the two must not outvote a member that is right. A member
- * that cannot tell may be a copy too. If none can tell, all count, as they do in their own release.
+ * A store that was copied from a snapshot has the damage of its source, so the two must not outvote
+ * a member that is right. Copies therefore do not count towards a majority, and neither does a
+ * member that cannot tell whether it is a copy. If no member can tell, all count, as they do in
+ * those members' own release.
  */
 export function tally<T extends StoreHash>(hashes: readonly T[], voterCount: number): Tally<T> {
   const largest = (all: readonly T[], areAlike: (a: T, b: T) => boolean): readonly T[] =>

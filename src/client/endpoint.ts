@@ -19,9 +19,10 @@ export function parseEndpoint(text: string): Endpoint {
 }
 
 /**
- * The client URLs of a member that may be dialed. If all of the user's endpoints have TLS, so do
- * these, or the login and the data would travel in plaintext. A member without such a URL is tried
- * with TLS on its other ones, which works on a port that accepts both.
+ * The client URLs of a member that may be dialed. If all of the user's endpoints have TLS, only
+ * URLs with TLS are returned, because the login and the data would otherwise travel in plaintext.
+ * If the member has no such URL, its other URLs are tried with TLS, which works on a port that
+ * accepts both.
  */
 export function memberEndpoints(
   clientUrls: readonly string[],

@@ -2,19 +2,21 @@ import type { WatchResponse } from '../proto/generated/etcdserverpb.ts';
 import { MessageTooLarge } from './call-error.ts';
 
 /**
- * The largest message that is taken whole. With etcd's 128 operations in a transaction, only a
- * deletion can exceed it with events so small that a fragment takes Go etcd more than seconds.
+ * The largest message that is accepted without fragments. Fragments are slow in Go etcd if they
+ * have many small events. With etcd's 128 operations per transaction, only a deletion can exceed
+ * this size with events so small that a fragment takes more than seconds.
  */
 export const messageBytesMax = 32 * 1024 * 1024;
 /** A fragment's size with etcd's default request limit. */
 const fragmentBytes = 2 * 1024 * 1024;
-/** What an event has at most beside its key and value. */
+/** The most bytes that an event has besides its key and value. */
 const eventBytesMax = 64;
 
 /**
- * Decides whether a watch asks for fragments. Without them, Go etcd puts up to 1,000 revisions of
- * any size into one message, which is lost with its stream. With them, it takes a time that grows
- * with the square of the events in a fragment. So they are used only while responses are too large.
+ * Decides whether a watch asks for fragments. Without fragments, Go etcd puts up to 1,000 revisions
+ * of any size into one message, and all of it is lost if the stream breaks. With fragments, Go etcd
+ * needs a time that grows with the square of the number of events in a fragment. So fragments are
+ * used only while responses are too large.
  */
 export class WatchMode {
   /** Why fragments are asked for: a message was too large, or may have been. */
@@ -22,7 +24,7 @@ export class WatchMode {
   /** Undefined once a fragment was too large, as it is with a high `--max-request-bytes`. */
   bytesMax: number | undefined = messageBytesMax;
   #responseBytes = 0;
-  /** Whether the last response with events would have been taken whole. */
+  /** Whether the last response with events would have been accepted without fragments. */
   #lastFits = false;
 
   /**
@@ -33,7 +35,7 @@ export class WatchMode {
     const { cause, bytesMax } = this;
     this.#responseBytes = 0;
     this.#lastFits = false;
-    // Go etcd says nothing if a response exceeds 2 GiB.
+    // Go etcd sends nothing at all if a response exceeds 2 GiB.
     if (isSilent || unfinishedBytes > fragmentBytes) this.cause ??= 'suspicion';
     if (!(error instanceof MessageTooLarge)) return false;
     this.cause = 'size';
@@ -51,8 +53,9 @@ export class WatchMode {
   }
 
   /**
-   * Returns true if the watch is to begin again without fragments. A new watch rereads the last
-   * revision, so that must fit. Before the feed has caught up, a compaction might refuse it.
+   * Returns true if the watch should begin again without fragments. A new watch rereads the last
+   * revision, so that revision must fit. The switch waits until the watch has caught up, because a
+   * compaction might refuse a new watch at an older revision.
    */
   caughtUp(): boolean {
     const isOver = this.cause !== undefined && this.#lastFits && this.#responseBytes === 0;

@@ -8,7 +8,10 @@ const sliceBytes = 64 * 1024;
 const eventsField = 11;
 /** V8 lets more than 100 MiB of dead buffers pile up before it collects them. */
 const collectionBytes = 8 * 1024 * 1024;
-/** By then the next message has begun, and only that makes grpc-js drop the last one's chunks. */
+/**
+ * A collection waits this long for the next message to begin, because grpc-js drops a message's
+ * chunks only then.
+ */
 const settleMs = 10;
 let uncollectedBytes = 0;
 
@@ -31,7 +34,10 @@ export async function* unsliced(
   }
 }
 
-/** A stream's reader keeps the last item until it has the next. This one is empty by then. */
+/**
+ * A stream's reader keeps the last item until it has the next. This wrapper lets go of its items
+ * once they are read, so that the reader does not keep the message.
+ */
 function readOnce<T>(items: Iterator<T>): Iterable<T> {
   const unread = [items];
   return { [Symbol.iterator]: () => unread.pop() ?? [].values() };

@@ -18,7 +18,10 @@ export type Flag = {
   readonly type: FlagType;
   /** The default, as it would be typed. If omitted it is false, empty or 0. */
   readonly initial?: string;
-  /** Makes the value optional: this is the value when nothing follows, or a long flag. */
+  /**
+   * Makes the value optional. This value is used when the flag is last or is followed by a long
+   * flag.
+   */
   readonly whenAlone?: string;
   /** The line in the help, unless the program's usage text is written by hand. */
   readonly about?: string;

@@ -12,7 +12,7 @@ export function helpText(path: readonly AnyCommand[]): string {
   return `${about}\n\n${usageText(path)}${hasOptions(path) ? options : ''}`;
 }
 
-/** Whether the program lists its global flags by a command of their own. */
+/** Whether the program has a command `options` that lists its global flags. */
 function hasOptions([root]: readonly AnyCommand[]): boolean {
   return root?.commands?.some(({ name }) => name === 'options') === true;
 }

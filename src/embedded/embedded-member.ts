@@ -108,7 +108,7 @@ function configOf(clientPort: number, peerPort: number) {
   throw new Error(cause ?? `--${command.kind} starts no member`);
 }
 
-/** Both are held until both are chosen, so that they differ. */
+/** Both ports stay bound until both are chosen, so that they differ. */
 async function freePorts(): Promise<{ readonly client: number; readonly peer: number }> {
   await using client = createServer();
   await using peer = createServer();

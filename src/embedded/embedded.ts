@@ -20,7 +20,8 @@ export const startMember: typeof Api = async (given = {}) => {
   const refusal = oldNodeMessage();
   if (refusal !== undefined) throw new Error(refusal);
   const options = checkOptions(given);
-  // Each try has a new thread: only its end releases the lock and ports of a half-started member.
+  // Each try gets a new thread, because only the end of a thread releases the lock and the ports of
+  // a half-started member.
   for (let tries = 1; ; tries += 1) {
     const start = await startThread(options);
     if (start.kind === 'serves') return start.member;

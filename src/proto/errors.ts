@@ -215,7 +215,7 @@ export function statusText(code: number, message: string): string {
   return `rpc error: code = ${codeNames[code] ?? `Code(${code})`} desc = ${message}`;
 }
 
-/** Also among the errors of a member's Status. */
+/** This message also appears among the errors of a member's Status. */
 export const loadingMessage = "etcdserver: this member is loading the leader's snapshot";
 
 /** A member cannot read keys while it loads a leader's snapshot. Clients retry on another one. */
@@ -227,7 +227,7 @@ export class LoadingError extends StatusError {
 
 /**
  * A call needs a record that is damaged on this member's disk. Clients repeat a read after
- * Unavailable, which helps only if another member has a copy. Only logs show the `cause`.
+ * Unavailable, so that code is used only if another member has a copy. Only logs show the `cause`.
  */
 export class DamageError extends StatusError {
   readonly exitReason = 'DamagedData';
@@ -242,18 +242,21 @@ export class DamageError extends StatusError {
     this.cause = cause;
   }
 
-  /** The same error, in the words of the caller's request. */
+  /** The same error, but naming what the caller has asked for. */
   about(subject: string): DamageError {
     return new DamageError(subject, this.hasOtherCopies, this.cause);
   }
 
-  /** For a write of which only the response has failed. */
+  /** The error for a write that was applied, but whose response cannot be built. */
   afterWrite(): DamageError {
     return this.about(`${this.#subject} for the response, but the request was applied`);
   }
 }
 
-/** For a read that the member can do without, such as that of a metric. */
+/**
+ * Returns undefined instead of throwing on damage, for reads that are not essential, such as a
+ * metric.
+ */
 export function unlessDamaged<T>(read: () => T): T | undefined {
   try {
     return read();
@@ -282,10 +285,13 @@ export class ReplicaError extends StatusError {
   }
 }
 
-/** Among the errors of a member's Status, which any user may read. The finding would name keys. */
+/**
+ * This message appears among the errors of a member's Status. It leaves out the finding, because
+ * that would name keys and any user may read the Status.
+ */
 export const damagedMessage = 'etcdserver: this member has found damage in its store';
 
-/** Also among the errors of a member's Status. */
+/** This message also appears among the errors of a member's Status. */
 export function outageMessage(outage: string): string {
   return `etcdserver: this member cannot serve, because ${outage}`;
 }

@@ -45,7 +45,7 @@ export function stringifyBigJson(value: unknown): string {
 /** `JSON.rawJSON` writes a number of any size without rounding. */
 const bigJson = JSON as unknown as { rawJSON(text: string): unknown };
 
-/** Tells one set of ids from another, in any order. */
+/** A checksum of a set of ids that does not depend on their order. */
 export function sumOfIds(ids: Iterable<bigint>): bigint {
   let sum = 0n;
   for (const id of ids) sum += id;

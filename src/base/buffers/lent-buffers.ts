@@ -1,18 +1,20 @@
 /**
- * Buffers that long responses borrow until they are sent. New ones would outlive the young
- * generation, and V8 would run a full collection for every few dozen megabytes of them.
+ * Buffers that long responses borrow until they are sent. Newly allocated buffers would outlive
+ * V8's young generation, and V8 would run a full collection for every few dozen megabytes of them.
  *
- * Returning a buffer is optional: one that is not returned is ordinary garbage.
+ * Returning a buffer is optional. A buffer that is not returned is ordinary garbage.
  */
 
 import { memoryShare } from '../system/memory-share.ts';
 import { FreeBuffers } from './free-buffers.ts';
 
 export const lentBufferBytes = 128 * 1024;
-/** As much as V8 lets dead buffers accumulate. */
+/** The pool keeps at most as much as V8 would let dead buffers accumulate. */
 const freeBytesMax = 64 * 1024 * 1024;
 
-/** Weak, so that a full collection frees the buffers once the lists have stopped. */
+/**
+ * The reference is weak, so that a full collection frees the pool once long responses have stopped.
+ */
 let free: WeakRef<FreeBuffers> | undefined;
 const lastChunks = new WeakMap<Uint8Array, Buffer>();
 
@@ -35,12 +37,18 @@ export function returnBuffer(buffer: Buffer): void {
   freeBuffers().give(buffer);
 }
 
-/** Declares that only one response uses `buffer`, and that `chunk` is its last view of it. */
+/**
+ * Declares that only one response uses `buffer`, and that `chunk` is the response's last view of
+ * the buffer. `consumed(chunk)` then returns the buffer to the pool.
+ */
 export function lendUntil(chunk: Uint8Array, buffer: Buffer): void {
   lastChunks.set(chunk, buffer);
 }
 
-/** Cuts a chunk of a response in two. If it ended a loan, its second part does now. */
+/**
+ * Cuts a chunk of a response in two. If the chunk was the last view of a lent buffer, its second
+ * part becomes that last view.
+ */
 export function cutChunk(chunk: Uint8Array, at: number): [Uint8Array, Uint8Array] {
   const rest = chunk.subarray(at);
   const buffer = lastChunks.get(chunk);
@@ -53,7 +61,7 @@ export function endsLoan(chunk: Uint8Array): boolean {
   return lastChunks.has(chunk);
 }
 
-/** Call it when nothing will read this chunk of a response again, nor any chunk before it. */
+/** Call this when nothing will read this chunk of a response again, or any chunk before it. */
 export function consumed(chunk: Uint8Array): void {
   const buffer = lastChunks.get(chunk);
   if (buffer === undefined) return;

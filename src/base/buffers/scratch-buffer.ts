@@ -1,6 +1,6 @@
 import { copyBytes } from '../cursor.ts';
 
-/** Views up to this length are kept, because making one costs more than filling it. */
+/** Views up to this length are cached, because creating a view costs more than filling it. */
 const viewBytesMax = 512;
 /** A larger buffer is given up as soon as a smaller one will do. */
 const keptBytesMax = 2 * 1024 * 1024;
@@ -8,7 +8,7 @@ const keptBytesMax = 2 * 1024 * 1024;
 /** A reusable buffer. Each view of it is valid only until the next is requested. */
 export class ScratchBuffer {
   bytes = new Uint8Array(0);
-  /** Kept apart, because reading an array's `buffer` is a call into the runtime. */
+  /** Cached, because reading an array's `buffer` is a call into the runtime. */
   #memory = this.bytes.buffer;
   readonly #views = Array.from<Uint8Array | undefined>({ length: viewBytesMax + 1 });
 

@@ -5,7 +5,7 @@
 export class Slab {
   /** The current block. After `reserve`, write into it from the returned offset on. */
   bytes = new Uint8Array(0);
-  /** Kept apart, because reading an array's `buffer` is a call into the runtime. */
+  /** Cached, because reading an array's `buffer` is a call into the runtime. */
   #memory = this.bytes.buffer;
   #used = 0;
 

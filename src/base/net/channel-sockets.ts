@@ -4,19 +4,25 @@ import type { Clock } from '../clock.ts';
 /** gRPC-Go's time for setting up a connection. It ends with the server's first HTTP/2 frame. */
 export const handshakeMs = 20_000;
 const frameHeaderBytes = 9;
-/** A closed channel has this long to say goodbye. A host that is gone would never answer. */
+/**
+ * The time that a closed channel gets to end its connections in order. A host that is gone would
+ * never answer.
+ */
 const lingerMs = 1_000;
 
 type Watched = {
   /** The socket that HTTP/2 reads from, once the tunnel and TLS are set up. */
   top: Socket | undefined;
-  /** What was counted of `top.bytesRead`. */
+  /** The part of `top.bytesRead` that has been counted. */
   countedBytes: number;
   receivedBytes: number;
   silentMs: number;
 };
 
-/** The connections of one gRPC channel. grpc-js neither counts their bytes nor limits their set-up. */
+/**
+ * The connections of one gRPC channel. They are tracked here because grpc-js neither counts their
+ * bytes nor limits the time of their set-up.
+ */
 export class ChannelSockets {
   readonly #clock: Clock;
   readonly #open = new Map<Socket, Watched>();
@@ -52,7 +58,10 @@ export class ChannelSockets {
     return Object.assign(watched, { top, countedBytes: top.bytesRead }).top;
   }
 
-  /** Notes that an answer was due for `ms` more, and drops what was silent for `silentMsMax`. */
+  /**
+   * Notes that an answer has been awaited for another `ms`, and drops the connections that have
+   * been silent for longer than `silentMsMax`.
+   */
   expect(ms: number, silentMsMax: number): void {
     for (const [socket, watched] of this.#open) {
       watched.silentMs += ms;

@@ -55,7 +55,10 @@ type FirstHop = {
   /** Why there is no address to dial. */
   failure: string | undefined;
 };
-/** The channel option that takes it to the resolver. Options with this prefix go no further. */
+/**
+ * The channel option that passes the FirstHop to the resolver. grpc-js does not pass options with
+ * this prefix on to subchannels.
+ */
 const firstHopOption = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.first_hop`;
 const lookups = new WeakMap<Client, FirstHop>();
 
@@ -84,7 +87,10 @@ export function grpcClient(
   return client;
 }
 
-/** A stream would hold 16 messages of any size for a slow reader, beside its window. */
+/**
+ * Opens a stream without a read buffer. By default a stream holds 16 messages of any size for a
+ * slow reader, in addition to its flow-control window.
+ */
 export function withoutReadAhead<S>(open: () => S): S {
   const usual = getDefaultHighWaterMark(true);
   setDefaultHighWaterMark(true, 0);
@@ -105,7 +111,7 @@ export function lookupFailureOf(client: Client): string | undefined {
   return lookups.get(client)?.failure;
 }
 
-/** How to do without the client's proxy, if it has one. */
+/** Advice on how to bypass the client's proxy, if it has one. */
 export function proxyAdviceOf(client: Client): string | undefined {
   return lookups.get(client)?.proxyAdvice;
 }
@@ -185,11 +191,17 @@ class Handshake extends ChannelCredentials {
   }
 }
 
-/** Gives a channel the addresses of its first hop, anew whenever they have all failed. */
+/**
+ * Gives a channel the addresses of its first hop, and looks them up again when they have all
+ * failed.
+ */
 class HostResolver implements experimental.Resolver {
   readonly #listener: experimental.ResolverListener;
   readonly #hop: FirstHop;
-  /** Set while lookups and the pauses after them go on. An address is given only once. */
+  /**
+   * Set during a lookup and the pause after it. For an IP address it stays set, so that the address
+   * is given to the channel only once.
+   */
   #running: AbortController | undefined;
   #isWanted = false;
 

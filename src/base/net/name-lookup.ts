@@ -13,15 +13,15 @@ export type NameSystem = {
   /** Name servers in place of those in resolv.conf. */
   readonly servers?: readonly string[];
   readonly askCLibrary: (name: string) => Promise<readonly string[]>;
-  /** Elsewhere the files do not tell how the system resolves names. */
+  /** On other systems, the files in /etc do not tell how names are resolved. */
   readonly isLinux: boolean;
 };
 
-/** Go's time for one question to the name servers. */
+/** Go's timeout for one query to the name servers. */
 const questionMs = 5_000;
-/** Within that time a question is repeated after one second and after three. */
+/** Within that timeout, a query is repeated after one second and after three. */
 const repeats = { timeout: 1_000, tries: 4 };
-/** Go's time between two readings of the settings. */
+/** Go's interval for rereading the settings. */
 const settingsMs = 5_000;
 /** Far more names than a process dials at once. Further lookups fail. */
 const pendingMax = 1_024;
@@ -36,7 +36,10 @@ const reasons = {
 
 /** A name did not resolve. The message is Go's. */
 export class LookupError extends Error {
-  /** A name server that refuses connections must not look like a member that does. */
+  /**
+   * Never ECONNREFUSED: a name server that refuses connections must not look like a member that
+   * refuses them.
+   */
   readonly code: 'ENOTFOUND' | 'EAI_AGAIN';
   readonly syscall = 'getaddrinfo';
 
@@ -47,10 +50,10 @@ export class LookupError extends Error {
 }
 
 /**
- * Resolves names as Go's own resolver does: by /etc/hosts and the name servers, on the event loop.
- * Node's `dns.lookup` holds one of two threads for as long as a name server is silent, cannot be
- * cancelled, and so lets one dead name keep all others waiting. Here each name has at most one
- * lookup under way, which its callers share, and no lookup waits for another.
+ * Resolves names as Go's own resolver does: through /etc/hosts and the name servers, on the event
+ * loop. Node's `dns.lookup` cannot be cancelled, and holds one of its two threads for as long as a
+ * name server is silent. One dead name could thus keep all other lookups waiting. Here each name
+ * has at most one lookup under way, which its callers share, and no lookup waits for another.
  */
 export class NameLookup {
   readonly #system: NameSystem;
@@ -80,7 +83,10 @@ export class NameLookup {
     );
   }
 
-  /** For the option `lookup` of sockets. `failed` is told also if the socket has given up. */
+  /**
+   * A function for the `lookup` option of sockets. `failed` is called even if the socket has given
+   * up.
+   */
   forSockets(failed?: (host: string, error: Error) => void): LookupFunction {
     return (host, options, answer) => {
       const succeed = (addresses: readonly string[]): void => {
@@ -146,7 +152,10 @@ export class NameLookup {
     throw new LookupError(name, causes.find((one) => one && one !== 'ENOTFOUND') || 'ENOTFOUND');
   }
 
-  /** The call stays shared after its time is over, so a name never holds a second thread. */
+  /**
+   * A call that has timed out stays shared until it returns, so that a name never holds a second
+   * thread.
+   */
   async #askCLibrary(host: string): Promise<readonly string[]> {
     const asked = this.#shared('library', host, () =>
       this.#system.askCLibrary(host).catch((error: unknown) => {

@@ -30,9 +30,9 @@ export function systemAuthorities(furtherFile?: string): Anchors {
 }
 
 /**
- * `SSL_CERT_FILE` replaces the usual files, and `SSL_CERT_DIR` the usual directories. Without
- * either, Node's own list stands in on a system that has none, such as our image.
- * `NODE_EXTRA_CA_CERTS` adds to all of these.
+ * `SSL_CERT_FILE` replaces the usual files, and `SSL_CERT_DIR` the usual directories. If neither is
+ * set and the system has no CAs, as in our image, Node's own list is used. `NODE_EXTRA_CA_CERTS`
+ * adds to all of these.
  */
 export function findAuthorities(env: NodeJS.ProcessEnv, places = usualPlaces): Anchors {
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: directories, NODE_EXTRA_CA_CERTS: extra } = env;

@@ -24,7 +24,7 @@ export type TlsContextOptions = {
   readonly key?: Uint8Array | undefined;
   /** Without these, the system's authorities are trusted. */
   readonly authorities?: Uint8Array | undefined;
-  /** The path of authorities that count only together with the system's. */
+  /** The path of further authorities. They are used only together with the system's authorities. */
   readonly furtherCaFile?: string | undefined;
   /** OpenSSL's names. */
   readonly cipherSuites?: readonly string[];
@@ -40,7 +40,9 @@ export type ExpectedServer = {
   readonly isUnchecked?: boolean;
   /** A further check of a trusted certificate. Returns the reason for a refusal. */
   readonly problemOf?: (certificate: Certificate) => string | undefined;
-  /** With this, the common name stands in where a certificate has no DNS name. Told if it did. */
+  /**
+   * If set, the common name is used when a certificate has no DNS name. It is called in that case.
+   */
   readonly onCommonName?: () => void;
 };
 
@@ -73,13 +75,16 @@ const rsaBitsMax = 8192;
 
 type Purpose = { readonly usage: 'client' | 'server'; readonly host?: string };
 
-/** What the other side of each connection was trusted with. Parsed, it takes much more memory. */
+/**
+ * The chain with which the other side of each connection was accepted. It is kept in DER, because
+ * parsed certificates take much more memory.
+ */
 const accepted = new WeakMap<TLSSocket, { chain: readonly Buffer[]; usage: Purpose['usage'] }>();
 
 /**
- * One side of TLS connections. Server, members, ctl, operator and discovery all use this class.
- * OpenSSL runs the handshake, in which the other side proves that it has the key of its
- * certificate. OpenSSL's opinion of that certificate is ignored: `verify.ts` judges it.
+ * One side of TLS connections. The server, its peers, ctl, the operator and discovery all use this
+ * class. OpenSSL runs the handshake, in which the other side proves that it has the key of its
+ * certificate. OpenSSL's verdict on that certificate is ignored, and `verify.ts` decides instead.
  */
 export class TlsContext {
   /** For `tls.createServer`, which makes its own context. */
@@ -103,17 +108,19 @@ export class TlsContext {
       ca: trusted?.map(({ raw }) => pemText('CERTIFICATE', raw)) ?? [],
       minVersion: needsTls13 ? 'TLSv1.3' : (given.minVersion ?? 'TLSv1.2'),
       maxVersion: given.maxVersion ?? 'TLSv1.3',
-      // Every algorithm is listed here, so OpenSSL's levels would only refuse what Go takes.
+      // The allowed algorithms are all listed here, so OpenSSL's security levels could only refuse
+      // what Go accepts.
       ciphers: [...cipherSuites, ...(needsTls13 ? usualSuites : []), '@SECLEVEL=0'].join(':'),
       ecdhCurve: keyExchanges,
       sigalgs: handshakeSignatures,
-      // A resumed session proves no key, and a renegotiation could swap a judged certificate.
+      // A resumed session does not prove possession of a key, and a renegotiation could replace a
+      // certificate after it was checked.
       secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
     };
     this.#context = nodeTls().createSecureContext(this.options);
   }
 
-  /** Judges the caller after the handshake. Throws the reason for a refusal. */
+  /** Checks the client's certificate after the handshake. Throws the reason for a refusal. */
   verifyClient(socket: TLSSocket): { shown: PeerCertificates; anchor: Certificate } {
     const shown = shownBy('client', socket);
     return { shown, anchor: this.#requireTrust(socket, shown, { usage: 'client' }) };
@@ -133,7 +140,8 @@ export class TlsContext {
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     });
-    // Node.js describes the chain for that check, and 26.10 crashes on a curve without a NIST name.
+    // Node.js calls this to describe the chain for `checkServerIdentity`. Version 26.10 crashes
+    // there on a curve without a NIST name.
     socket.getPeerCertificate = () => ({}) as DetailedPeerCertificate;
     return socket.once('secureConnect', () => {
       try {
@@ -152,7 +160,7 @@ export class TlsContext {
     });
   }
 
-  /** Whether these CAs trust a connection that others have accepted. Expiry does not count. */
+  /** Whether these CAs trust a connection that was accepted with earlier CAs. Expiry is ignored. */
   stillTrusts(socket: TLSSocket): boolean {
     const { chain = [], usage } = accepted.get(socket) ?? {};
     const [own, ...others] = chain.map((raw) => parseCertificate(raw));
@@ -174,7 +182,9 @@ function refuse(problem: string | undefined): void {
   if (problem !== undefined) throw new Error(problem);
 }
 
-/** Must be called once for a socket: Node.js 22 forgets the certificates that it has handed out. */
+/**
+ * Call this only once per socket, because Node.js 22 forgets the certificates that it has returned.
+ */
 function shownBy(side: 'client' | 'server', socket: TLSSocket): PeerCertificates {
   if (socket.isSessionReused()) throw new Error('tls: sessions cannot be resumed');
   const shown: Certificate[] = [];
@@ -220,7 +230,7 @@ function readPair(given: TlsContextOptions) {
   if (block === undefined) throw new Error('tls: failed to find any PEM data in key input');
   const leaf = parseCertificate(own);
   refuse(keyProblem(leaf));
-  // Here OpenSSL's own rule cannot be switched off: every handshake would fail.
+  // In this case OpenSSL's own rule cannot be switched off, and every handshake would fail.
   if (isServer && maxVersion === 'TLSv1.2' && leaf.key.kind !== 'rsa' && !leaf.maySignHandshakes) {
     refuse('tls: the key usage lacks digitalSignature: add it, or allow TLS 1.3');
   }

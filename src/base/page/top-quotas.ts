@@ -4,7 +4,10 @@ import { binaryBytes } from '../text/human-bytes.ts';
 import { countText } from './format.ts';
 import { type TopTable, topTable } from './top-tables.ts';
 
-/** One row for each prefix, the fullest first. Members count the same keys, but their own refusals. */
+/**
+ * Merges the members' rows into one row for each prefix, the fullest first. All members count the
+ * same keys, but each counts only its own refusals, so those are added up.
+ */
 export function mergeQuotas(all: readonly PrefixUse[]): PrefixUse[] {
   const merged = [...Map.groupBy(all, ({ prefix }) => prefix).values()].map((rows) => ({
     ...((rows.find(({ isCounted }) => isCounted) ?? rows[0]) as PrefixUse),

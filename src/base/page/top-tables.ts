@@ -118,7 +118,9 @@ export function topTable<Row extends { readonly name: string }>(
   };
 }
 
-/** Leaves out a prefix if a longer one has nine tenths of it, and so says more. */
+/**
+ * Leaves out a prefix if a longer prefix accounts for nine tenths of it and so is more informative.
+ */
 function innermost<Row extends { readonly name: string }>(
   rows: readonly Row[],
   size: (row: Row) => number,

@@ -8,7 +8,9 @@ export type Verdict = { readonly tone: Tone; readonly title: string; readonly de
 
 type Seen = Pick<MemberPageData, 'members' | 'refusesWrites' | 'troubles'>;
 
-/** The worst that one member sees. Among equals, the state of the cluster comes first. */
+/**
+ * The worst problem that one member sees. Among equally bad ones, the cluster's state comes first.
+ */
 export function verdictOf(seen: Seen): Verdict {
   const ofCluster = clusterVerdict(seen);
   const detail = `${ofCluster.title}. ${ofCluster.detail}`;

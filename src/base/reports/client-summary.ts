@@ -1,9 +1,9 @@
 /** What a member tells the operator about its clients. */
 
 /**
- * The operator, its backups, the kubectl plugin and etcdctl in a member's pod send this user agent,
- * and so does a follower to its replica. They pick up new addresses and certificates by themselves,
- * so members leave them out.
+ * The operator, its backups, the kubectl plugin and etcdctl in a member's pod send this user agent.
+ * So does a follower, towards its replica. These clients pick up new addresses and certificates by
+ * themselves, so members leave them out of the summary.
  */
 export const ownUserAgent = 'etcd-ts-tools';
 /** Sets the user agent of ctl. */
@@ -20,7 +20,10 @@ export type ClientCertificate = {
   readonly notAfterSeconds: number;
 };
 
-/** What a member needs of a certificate to take it for a login. Its common name may be empty. */
+/**
+ * The parts of a certificate that a member needs to treat it as a login. The common name may be
+ * empty.
+ */
 export type UserCertificate = Pick<ClientCertificate, 'commonName' | 'notBeforeSeconds'>;
 
 /** The clients that connect in the same way, with the same credentials. */
@@ -28,9 +31,9 @@ export type ClientGroup = {
   readonly usesTls: boolean;
   /** Whether they have sent a password or a token, valid or not. */
   readonly hasLogin: boolean;
-  /** The name that came with it, if known. The client chose this text. */
+  /** The user name of that login, if known. The client chose this text. */
   readonly user: string;
-  /** Absent if the port asks for none. */
+  /** Absent if the port does not ask for certificates. */
   readonly certificate?: ClientCertificate | undefined;
   /** Whether they have no login, and no user has their certificate's name. */
   readonly lacksUser?: boolean | undefined;
@@ -38,5 +41,5 @@ export type ClientGroup = {
   readonly addresses: readonly string[];
 };
 
-/** If there are too many groups, it still has one of each kind: see `ConnectedClients`. */
+/** If there are too many groups, the summary still has one of each kind; see `ConnectedClients`. */
 export type ClientSummary = { readonly groups: readonly ClientGroup[] };

@@ -23,12 +23,12 @@ export function exitError(exitReason: ExitReason, message: string, options?: Err
   return Object.assign(new Error(message, options), { exitReason });
 }
 
-/** What is left of a member whose log has a hole. The same line has it, beside DamagedData. */
+/** What is left of a member whose log has a hole. It is in the same log line as DamagedData. */
 export type LogHole = {
-  /** Of the last entry before the hole. */
+  /** The term and index of the last entry before the hole. */
   readonly term: number;
   readonly index: number;
-  /** Of the store. Each entry from there up to the hole may add one revision. */
+  /** The store's position. Each entry from there up to the hole may add one revision. */
   readonly appliedIndex: number;
   readonly revision: number;
 };

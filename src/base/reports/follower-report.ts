@@ -3,15 +3,18 @@ import { shortened } from '../text/shortened.ts';
 const formerSources = ['runs', 'compacted', 'refuses', 'gone'] as const;
 
 /**
- * What a replica's follower tells the operator, beside the record in the replica. Anyone who
- * reaches its port can read it, so it has no keys.
+ * What a replica's follower tells the operator, in addition to the record in the replica. Anyone
+ * who reaches the follower's port can read the report, so it names no keys.
  */
 export type FollowerReport = {
-  /** Why it cannot go on for now; empty while it can. */
+  /** Why the follower cannot continue at the moment. Empty while it can. */
   readonly problem: string;
-  /** Its code, if a person must act: see `Report` in proto/replicapb/replica.proto. */
+  /** The problem's code, if a person must act; see `Report` in proto/replicapb/replica.proto. */
   readonly problemReason?: string;
-  /** After a promotion. With `compacted` or `refuses` it runs, and may have taken writes unseen. */
+  /**
+   * The state of the source after a promotion. With `compacted` or `refuses`, the source still runs
+   * and may have taken writes that the follower could not see.
+   */
   readonly formerSource?: (typeof formerSources)[number];
   /** The first revision after the promotion at which the source has taken a write. */
   readonly latePutRevision?: number;
@@ -19,7 +22,10 @@ export type FollowerReport = {
 
 const problemLengthMax = 1_024;
 
-/** The follower may run any image. Throws if the text is no report. */
+/**
+ * Validates every field, because the follower may run any image. Throws if the text is not a
+ * report.
+ */
 export function parseFollowerReport(text: string): FollowerReport {
   const report = JSON.parse(text) as FollowerReport;
   const { problem, problemReason, formerSource, latePutRevision } = report;

@@ -1,8 +1,11 @@
 import { maybeSite } from './backup-site.ts';
 
-/** What tells one history in a backup destination from the others. Fields are only ever added. */
+/**
+ * What tells one history in a backup destination from the others. Fields may be added, but never
+ * changed or removed.
+ */
 export type HistorySummary = {
-  /** What `backup restore --history` takes. A later history has a greater ID. */
+  /** The value for `backup restore --history`. A later history has a greater ID. */
   readonly id: string;
   readonly clusterID: string;
   /** `founded` (it began empty), `restored`, `moved` (with one prefix), `forced` or `unknown`. */
@@ -10,15 +13,20 @@ export type HistorySummary = {
   /** The last stored revision, and the time up to which its changes are known. */
   readonly revision: number;
   readonly time: string;
-  /** Set if a later history was restored or forced in its place, or a person has given it up. */
+  /**
+   * Set if a later history was restored or forced in this one's place, or a person has given it up.
+   */
   readonly isGivenUp?: boolean;
-  /** When a person has given it up. */
+  /** The time at which a person gave it up. */
   readonly givenUpAt?: string;
-  /** Set while it and a history of another cluster both grow. */
+  /** Set while this history and a history of another cluster are both growing. */
   readonly isConcurrent?: boolean;
   /** Where its cluster runs (backup-site.ts). */
   readonly site?: string;
-  /** The cluster that it was moved out of, if that backs up to the same destination. */
+  /**
+   * The cluster that this history's keys were moved out of, if that cluster backs up to the same
+   * destination.
+   */
   readonly movedFrom?: string;
 };
 
@@ -26,10 +34,10 @@ export function isHistoryId(text: unknown): text is string {
   return typeof text === 'string' && /^\d{4}[0-9a-f]{4}$/.test(text);
 }
 
-/** This many fit into a container's termination message, beside the rest of a report. */
+/** This many histories fit into a container's termination message, beside the rest of a report. */
 export const reportedHistoriesMax = 8;
 
-/** Copies the known fields of the valid entries. The writer may run any image. */
+/** Copies only the known fields of the valid entries, because the writer may run any image. */
 export function readHistories(value: unknown): readonly HistorySummary[] | undefined {
   if (!Array.isArray(value)) return undefined;
   const isWord = (text: unknown) => typeof text === 'string' && /^[\w.:-]{1,32}$/.test(text);

@@ -6,7 +6,7 @@ export type MemberData = {
   /** The membership that this member knew last. */
   readonly voters: readonly string[];
   readonly learners: readonly string[];
-  /** Of the last applied entry. */
+  /** The term and index of the last applied entry. */
   readonly term: number;
   readonly index: number;
   readonly revision: number;

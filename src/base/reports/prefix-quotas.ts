@@ -12,31 +12,46 @@ export type PrefixQuota = {
 
 /** Each quota adds five series to a member's metrics. */
 export const prefixQuotasMax = 1_000;
-/** In UTF-8. The most quotas with the longest prefixes still fit a ConfigMap. */
+/**
+ * The limit in UTF-8 bytes. The maximum number of quotas with such prefixes still fits a ConfigMap.
+ */
 export const quotaPrefixBytesMax = 256;
 
 /** A live key counts with its stored KeyValue and this much more, so that tiny keys are not free. */
 export const quotaBytesPerKey = 64;
 
-/** When a member refuses writes to a prefix for its history. Shares are of the backend quota. */
+/**
+ * The thresholds at which a member refuses writes to a prefix because of its history (its old
+ * versions). All shares are fractions of the backend quota.
+ */
 export const historyLimit = {
   /** With fewer declared prefixes, there is no neighbor to protect. */
   prefixesMin: 2,
-  /** With less history and padding in the enforced ones, that is not what fills the store. */
+  /**
+   * No prefix is limited until the enforced prefixes together have this much history and padding.
+   * With less, history is not what fills the store.
+   */
   historyShare: 0.25,
-  /** Above this share of the store, a prefix is limited if it has that much history alone. */
+  /** When the store is fuller than this, a prefix is limited if it alone has `historyShare`. */
   firstShare: 0.85,
-  /** Above this one, only an equal part of `spareShare` is not, and no renewal passes. */
+  /**
+   * When the store is fuller than this, a prefix is limited unless its history is within an equal
+   * part of `spareShare`. A limited prefix can then no longer write renewals either.
+   */
   lastShare: 0.97,
   spareShare: 0.01,
-  /** A limit ends this far below its start, and stops the renewals too this far above it. */
+  /**
+   * A limit ends when the store falls this far below the share at which the limit starts. When the
+   * store rises this far above that share, the prefix's renewals are refused too.
+   */
   marginShare: 0.05,
 } as const;
 
 /**
- * The share of the store above which a prefix with this history is limited, or else Infinity.
- * The history that it takes falls by the same factor with each percent of the store. So those that
- * churn most are stopped first, and all of `enforced` prefixes before they can fill it together.
+ * Returns how full the store must be for a prefix with this share of history to be limited, or
+ * Infinity if the prefix is never limited. With each further percent of the store, the history
+ * needed for a limit falls by the same factor. So the prefixes with the most history are stopped
+ * first, and all `enforced` prefixes are stopped before they can fill the store together.
  */
 export function historyLimitStart(history: number, enforced: number): number {
   const { historyShare, firstShare, lastShare, spareShare } = historyLimit;
@@ -44,7 +59,10 @@ export function historyLimitStart(history: number, enforced: number): number {
   return part > 1 ? Infinity : firstShare + Math.max(0, part) * (lastShare - firstShare);
 }
 
-/** A broken rule. `message` follows the path of the field, or of the list if there is no `at`. */
+/**
+ * A rule that the quotas break. `message` is meant to follow the path of the field, or the path of
+ * the list if there is no `at`.
+ */
 export type QuotaProblem = {
   readonly at?: { readonly index: number; readonly field: 'prefix' | 'size' };
   readonly message: string;
@@ -69,8 +87,9 @@ export function quotaProblems(quotas: readonly Omit<PrefixQuota, 'mode'>[]): Quo
 }
 
 /**
- * The quotas that can hold together. Of two nested ones the inner is left out. But a prefix that
- * covers several others is left out itself: it may be a `/` from an unset variable.
+ * Returns the quotas that can be in force together. Of two nested prefixes, the inner one is left
+ * out. But a prefix that covers several others is left out itself, because it may be a `/` that
+ * resulted from an unset variable.
  */
 export function usableQuotas(all: readonly PrefixQuota[]): readonly PrefixQuota[] {
   if (quotaProblems(all).length === 0) return all;

@@ -7,9 +7,10 @@ export const userRecordRole = 'etcd-ts-managed-users';
 export const sourceRecordRole = 'etcd-ts-source-users';
 
 /**
- * Each entry of the operator's list is a permission, whose key is one of these and a name. A user
- * under `deleted` goes with its EtcdUser, and a role under `deletedRole` with its EtcdRole.
- * A standby also lists the other names that it declares, so that its follower leaves them alone.
+ * Each entry of the operator's list is a permission, whose key is one of these prefixes followed by
+ * a name. A user under `deleted` is deleted with its EtcdUser, and a role under `deletedRole` with
+ * its EtcdRole. A standby also lists the other names that it declares, so that its follower leaves
+ * those names alone.
  */
 export const entryPrefixes = {
   deleted: `${userRecordRole}/`,
@@ -20,7 +21,9 @@ export const entryPrefixes = {
 
 const revokedPrefix = `${userRecordRole}:revoked-certificates/`;
 
-/** Certificates with this user's name that became valid before this time log nobody in. */
+/**
+ * A certificate with this user's name is refused as a login if it became valid before this time.
+ */
 export type Revocation = { readonly user: string; readonly beforeSeconds: number };
 
 /** A revocation is one more entry of the operator's list, so every copy of the data has it. */

@@ -8,9 +8,11 @@ const codes = ['fork', 'all-given-up', 'empty', 'no-space'] as const;
 /** What `etcd-ts backup restore --result-file` writes instead of a result, if a person must act. */
 export type RestoreRefusal = {
   readonly refusal: string;
-  /** Absent if only a narrower request helps. At a `fork`, giving up the others helps too. */
+  /**
+   * Absent if only a narrower request helps. With `fork`, giving up the other histories helps too.
+   */
   readonly code?: (typeof codes)[number] | undefined;
-  /** The one that was continued last comes first. */
+  /** The history that was continued last comes first. */
   readonly choices: readonly RestoreChoice[];
   /** For `no-space`: about how large the restored store is. */
   readonly storeBytes?: number | undefined;

@@ -20,7 +20,7 @@ export type Coverage = {
 
 export type HistoryRange = {
   readonly clusterID: string;
-  /** What `backup restore --history` takes. */
+  /** The value for `backup restore --history`. */
   readonly history?: string;
   readonly fromRevision: number;
   readonly fromTime: string;

@@ -2,7 +2,7 @@ import { type HistorySummary, readHistories } from './history-summary.ts';
 
 /** What `etcd-ts backup successor --result-file` writes. Fields are only ever added. */
 export type SuccessorReport = {
-  /** Absent if no history has continued that data. */
+  /** Absent if no history has continued the data in question. */
   readonly successor?: HistorySummary | undefined;
 };
 

@@ -31,7 +31,7 @@ type Functions = Ffi.DynamicLibraryResult<typeof signatures>['functions'];
  * The functions whose system calls Node.js itself never makes. A seccomp filter that lets Node.js
  * run may still kill the process for one of them, as systemd's `@system-service` does for mincore.
  * Under a filter, a child process therefore tries them first. Each expression is true if the call
- * reached the kernel. A call that kills the child also costs those after it.
+ * reached the kernel. If a call kills the child, the calls after it are not used either.
  */
 const trials: Partial<Record<Name, string>> = {
   posix_fadvise: "c.posix_fadvise(fs.openSync('/dev/null'), 0n, 0n, 0) === 0",
@@ -46,8 +46,8 @@ const found = new Map<Name, Functions[Name] | string>();
 let trial: Promise<void> | undefined;
 
 /**
- * Returns undefined if the function cannot be used. That is also the answer for the moment that a
- * trial takes, so ask again for each call; it is only a lookup.
+ * Returns undefined if the function cannot be used, and also while its trial is still running. So
+ * do not cache the result: ask again for each call, which costs only a lookup.
  */
 export function cFunction<N extends Name>(name: N): Functions[N] | undefined {
   if (!found.has(name)) find(name);
@@ -57,7 +57,7 @@ export function cFunction<N extends Name>(name: N): Functions[N] | undefined {
 
 export type NativeCalls = {
   readonly used: readonly string[];
-  /** The reason for each of the others. */
+  /** For each function that is not used, the reason. */
   readonly unused: Readonly<Record<string, string>>;
 };
 

@@ -36,7 +36,8 @@ let current: { readonly readMs: number; readonly bytes: number | undefined } | u
 
 /**
  * The memory limit that the kernel enforces now, which differs from `ownLimits` after a resize in
- * place. The last known limit stands if none is found, as happens without a free file descriptor.
+ * place. If no limit is found, as happens when file descriptors have run out, the last known limit
+ * is returned.
  */
 export function currentMemoryLimit(nowMs: number): number | undefined {
   current ??= { readMs: nowMs, bytes: ownLimits().memoryBytes };

@@ -35,8 +35,9 @@ const integerText =
   /^[+-]?(0[xX](_?[0-9a-fA-F])+|0[bB](_?[01])+|0[oO](_?[0-7])+|0(_?[0-7])*|[1-9](_?[0-9])*)$/;
 
 /**
- * An integer literal in any base Go accepts. Values beyond 2^53 are cut to the largest safe number:
- * every setting is a limit or a count, for which both mean "never reached".
+ * Parses an integer literal in any base that Go accepts. Values beyond 2^53 are clamped to the
+ * largest safe number. Every setting is a limit or a count, for which both values mean "never
+ * reached".
  */
 export function parseGoInteger(text: string, range: IntegerRange): Parsed<number> {
   const unsigned = range.min === 0n;

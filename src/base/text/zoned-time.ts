@@ -2,8 +2,8 @@ const form =
   /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d(?:[.,]\d+)?)? ?(?:Z|UTC|([+-]\d\d)(?::?(\d\d))?)$/i;
 
 /**
- * Rewrites a time as people and logs write it in the form of RFC 3339. It requires a time zone,
- * because the machine's zone may not be the one the user meant.
+ * Converts a time as people and logs write it to RFC 3339. It requires a time zone, because the
+ * machine's zone may not be the one the user meant.
  */
 export function maybeZonedTime(text: string): string | undefined {
   const [, day, time, seconds = ':00', hours, minutes = '00'] = form.exec(text.trim()) ?? [];

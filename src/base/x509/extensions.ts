@@ -46,7 +46,10 @@ const none: Extensions = {
   hasUnhandled: false,
 };
 
-/** A reader sets `hasUnhandled` if it understood too little; that counts only if it is critical. */
+/**
+ * A reader sets `hasUnhandled` if it understood too little. That matters only for a critical
+ * extension.
+ */
 type Reader = (value: DerReader, bytes: Buffer) => Partial<Extensions>;
 
 const uriTag = contextTag(6, false);

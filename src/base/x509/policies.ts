@@ -5,8 +5,8 @@ const anyPolicy = '551d2000';
 
 /**
  * RFC 5280, 6.1, for a verifier that asks for no particular policy. A chain then fails only if an
- * authority in it requires a policy and none holds all the way down. The chain begins with the
- * leaf, and its anchor is not looked at.
+ * authority in it requires a policy and no policy holds for the whole chain. The chain begins with
+ * the leaf, and its anchor is not checked.
  */
 export function hasValidPolicies(chain: readonly Certificate[]): boolean {
   const path = chain.slice(0, -1).reverse();

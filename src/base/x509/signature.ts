@@ -48,7 +48,10 @@ const schemes = new Map<string, Scheme>([
   ['1.2.840.10045.4.3.4', { kind: 'ecdsa', hash: 'sha512' }],
 ]);
 
-/** RSA-PSS needs one hash for message and mask. Go also wants a salt of its length; we do not. */
+/**
+ * RSA-PSS must use the same hash for the message and the mask. Go also requires a salt of the
+ * hash's length, which we do not.
+ */
 const pssHashes = new Map([
   ['2.16.840.1.101.3.4.2.1', 'sha256'],
   ['2.16.840.1.101.3.4.2.2', 'sha384'],

@@ -113,7 +113,7 @@ function chainsFrom(child: Certificate, chain: Chain, search: Search): readonly 
   return problem ?? `x509: certificate signed by unknown authority${hint ?? ''}`;
 }
 
-/** Key ids only order the candidates, so that the bound does not cut off the likely one. */
+/** Key ids only sort the candidates, so that `candidatesMax` does not cut off the likely one. */
 function candidatesFor({ issuer, issuerKeyId }: Certificate, search: Search) {
   const wanted = issuerKeyId?.toString('hex') ?? '';
   const rank = ({ keyId }: Certificate): number => {
@@ -136,7 +136,10 @@ function isSameHolder(one: Certificate, other: Certificate): boolean {
   );
 }
 
-/** Before version 3 a certificate could not say that it is an authority. A root may say it by usage. */
+/**
+ * Before version 3, a certificate could not say that it is an authority. A root may also say so
+ * through its key usage alone.
+ */
 function issuerProblem(child: Certificate, parent: Certificate): string | undefined {
   const isRootByUsage = parent.hasSigningUsage === true && parent.issuer.equals(parent.subject);
   const isAuthority = parent.basicConstraints?.isAuthority ?? (parent.version < 3 || isRootByUsage);

@@ -31,7 +31,10 @@ export type ClusterView = {
 export const managedByUpAdvice =
   'leave the members to "etcd-ts up"; its output says if you must act';
 
-/** A member that is started, removed or promoted by hand would get in the way of `up`. */
+/**
+ * Replaces the advice if `up` runs the members, because starting, removing or promoting a member by
+ * hand would get in the way of `up`.
+ */
 function unlessManagedByUp({ isManaged }: ClusterView, advice: string): string {
   return isManaged ? managedByUpAdvice : advice;
 }

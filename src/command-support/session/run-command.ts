@@ -53,7 +53,10 @@ export async function runCommand(
   }
 }
 
-/** Refuses --endpoints, to keep the credentials safe, and allows more time for the tunnel. */
+/**
+ * For a cluster that the caller has found. Refuses --endpoints, so that the cluster's credentials
+ * cannot go to another server, and allows more time for the tunnel.
+ */
 function takeFoundCluster(flags: FlagValues): undefined {
   if (isClusterSpecified(flags))
     throw badArguments('the endpoints come from the cluster: choose one with --member');

@@ -24,7 +24,7 @@ export type Surroundings = {
 export type FoundCluster = Pick<ConnectionSettings, 'endpoints' | 'tls' | 'tunnels' | 'login'>;
 
 const sendBytesMax = 2 * 1024 * 1024;
-/** gRPC-Go's, for a `--keepalive-timeout` of 0. */
+/** gRPC-Go's default, which applies if `--keepalive-timeout` is 0. */
 const keepAliveTimeoutMsDefault = 20_000;
 /** Node fires a timer with a longer delay at once. */
 const timerMsMax = 0x7fff_ffff;

@@ -47,7 +47,10 @@ function tlsOf(
 
 type Files = readonly (Buffer | undefined)[];
 
-/** A command may outlive its certificates and their CA. */
+/**
+ * Reloads the files for each connection, because a command may outlive its certificates and their
+ * CA.
+ */
 function reloading(paths: readonly string[], first: Files): ClientTls {
   const load = (files: Files) => {
     const [certificate, key, authorities] = files;

@@ -21,7 +21,10 @@ export function goJson(type: string, message: object): Readonly<Record<string, u
 
 const chunkLength = 256 * 1024;
 
-/** `goJson` as one line of text, in chunks: a long list exceeds the longest string. */
+/**
+ * `goJson` as one line of text. It comes in chunks, because a long list exceeds V8's longest
+ * string.
+ */
 export function* goJsonChunks(type: string, message: object): Iterable<string> {
   const values = message as Readonly<Record<string, unknown>>;
   let [text, separator] = ['{', ''];

@@ -71,7 +71,10 @@ export function screenLines(sample: Sample, view: View, columns: number, rows: n
   });
 }
 
-/** A member escapes its names, but the terminal's safety must not depend on the other end. */
+/**
+ * Names are escaped here although the member has escaped them, because the terminal's safety must
+ * not depend on the server.
+ */
 function tableLines(table: TopTable, rowsMax: number, width?: number): Line[] {
   const rows = table.rows.slice(0, rowsMax);
   const titles = table.columns.map((title) => title.toUpperCase());

@@ -31,7 +31,9 @@ export function setText(node: Element, text: string): void {
 
 const shown = new WeakMap<Element, string>();
 
-/** Updates a part of the page when its content has changed. The built nodes need no listeners. */
+/**
+ * Updates a part of the page when its content has changed. The built nodes must not need listeners.
+ */
 export function fill(part: Element, content: unknown, build: () => readonly Child[]): void {
   const key = JSON.stringify(content);
   if (shown.get(part) === key) return;

@@ -40,7 +40,7 @@ export class Login {
     });
   }
 
-  /** Follows each answer of the member, which says whether the viewer must log in. */
+  /** Called with each answer of the member, which says whether the viewer must log in. */
   show(isNeeded: boolean): void {
     if (isNeeded && this.#isAccepted) {
       this.#forget('Your login has ended: it has expired, or the member has restarted.');
