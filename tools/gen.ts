@@ -17,6 +17,7 @@ const generated = [
   'docs/reference/conditions.md',
   'docs/reference/endings.md',
   'docs/reference/warnings.md',
+  'docs/reference/operations.md',
   'docs/reference/permissions.md',
   'docs/reference/openapi.json',
   'src/base/page/generated/*',

@@ -127,7 +127,9 @@ function pathsOf(path: string, schema: Schema): readonly string[] {
 
 /** Those of conditions and events, with the types and phases that the manual lists beside them. */
 function reasons(): readonly string[] {
-  const pages = read('docs/reference/conditions.md') + read('docs/start/concepts.md');
+  const pages = ['reference/conditions', 'reference/operations', 'start/concepts']
+    .map((page) => read(`docs/${page}.md`))
+    .join('');
   const documented = matches(pages, /`([A-Z]\w+)`/g);
   const ofKubernetes = ['True', 'False', 'OnDelete', 'ImagePullBackOff'];
   return [
