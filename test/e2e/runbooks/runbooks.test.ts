@@ -1,5 +1,5 @@
 /**
- * The runbooks of the recovery guide, as printed, on the cluster of examples/production.yaml. An
+ * The runbooks of the recovery guides, as printed, on the cluster of examples/production.yaml. An
  * application writes all the while, and a client without credentials keeps trying both ports.
  */
 import assert from 'node:assert/strict';
@@ -59,7 +59,7 @@ step(
     await whileOperatorIsDown(() => shell('kubectl delete secrets --all'));
     await cluster.says(/kubectl etcd reset-root/);
     assert.notEqual((await cluster.status())?.phase, 'Healthy');
-    for (const block of runbook('Lost passwords')) await shell(block);
+    for (const block of runbook('docs/guides/lost-passwords.md')) await shell(block);
     await writesGoOn();
     assert.deepEqual(await cluster.podUids(), pods);
   },
@@ -88,7 +88,7 @@ step(
     await until('the watch is open', () => seen.has('data'));
     assert.ok(!seen.has('error'));
 
-    const [replace = '', ...rest] = runbook('Leaked credentials');
+    const [replace = '', ...rest] = runbook('docs/guides/leaked-credentials.md');
     const startMs = performance.now();
     assert.match(await shell(`exec 2>&1\n${replace}`), /main-app-connection/);
     t.diagnostic(`the CAs were replaced in ${Math.round((performance.now() - startMs) / 1_000)} s`);
@@ -126,7 +126,7 @@ step('a deleted namespace: nothing starts unasked, and the last data comes back'
   await reclaim('Retain');
   await kubectl('delete', 'namespace', namespace);
   await applyExample();
-  const [ask = '', choose = '', ...rest] = runbook('A deleted namespace');
+  const [ask = '', choose = '', ...rest] = runbook('docs/guides/deleted-namespace.md');
   const commandOf = async (block: string) => (await shell(block)).split('\n').at(-1) ?? '';
   const freeing = await commandOf(ask);
   assert.equal(await shell('kubectl get statefulsets,pvc -o name'), '');
@@ -162,11 +162,10 @@ async function applyExample(): Promise<void> {
   }
 }
 
-function runbook(heading: string): readonly string[] {
-  const sections = read('docs/guides/recovery.md').split(/^## /m);
-  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? '';
-  const blocks = Array.from(section.matchAll(/^```sh\n(.*?)^```/gms), ([, block = '']) => block);
-  assert.notDeepEqual(blocks, [], `the commands of "${heading}"`);
+function runbook(page: string): readonly string[] {
+  const text = read(page);
+  const blocks = Array.from(text.matchAll(/^```sh\n(.*?)^```/gms), ([, block = '']) => block);
+  assert.notDeepEqual(blocks, [], `the commands of ${page}`);
   return blocks;
 }
 

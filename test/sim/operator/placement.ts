@@ -1,4 +1,4 @@
-/** The promises about nodes (docs/guides/kubernetes.md), judged from the world alone. */
+/** The promises about nodes (docs/guides/placement.md), judged from the world alone. */
 import { defaultRecovery } from '../../../src/operator/api/cluster/recovery.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
