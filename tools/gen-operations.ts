@@ -33,27 +33,39 @@ const timers = { ...defaultWaits, ...reconcileLimits };
 
 /** The times that a user can notice. The others only pace the operator's own polling. */
 const timerMeanings: readonly (readonly [keyof typeof timers, string])[] = [
-  ['electionMs', 'A cluster has no leader for this long before its quorum counts as lost.'],
-  ['bindingMsMax', "A new member's claim may stay unbound before its pod counts as stuck."],
-  ['startingMs', 'A planned start may stay in one phase before the cluster is `Degraded`.'],
-  ['newNodeMsMax', 'A new member waits for a node before the member that it replaces frees one.'],
-  ['joinMsMax', 'A move waits for a node or a volume before an optional move is undone.'],
+  ['electionMs', 'After this long without a leader, the quorum counts as lost.'],
+  ['bindingMsMax', "If a new member's claim is unbound for this long, its pod counts as stuck."],
+  ['startingMs', 'If a planned start stays in one phase for this long, the cluster is `Degraded`.'],
+  [
+    'newNodeMsMax',
+    'If a new member finds no node for this long, the member that it replaces may leave first.',
+  ],
+  [
+    'joinMsMax',
+    'If a rebalancing move finds no node or volume for this long, it is undone. A move off a cordoned node stops holding up the drain.',
+  ],
   ['phaseMsMax', 'A phase of an operation may take this long, or `progressDeadline` if longer.'],
   [
     'endpointSyncMs',
-    "The last old member stays after a new member has begun to vote. The chart's `endpointSyncWait` changes this time.",
+    "The last old member stays this long after a new member has begun to vote. The chart's `endpointSyncWait` changes this time.",
   ],
   [
     'secretSyncMs',
     "The kubelets get this long to refresh a mounted Secret. The chart's `secretSyncWait` changes this time.",
   ],
-  ['watchersMs', 'After `NOSPACE`, watchers may read the last writes before `Remediate` compacts.'],
-  ['reclaimPauseMs', 'The operator pauses between two attempts to make room after `NOSPACE`.'],
-  ['defragPauseMs', 'A member rests between two defragmentations that have no schedule.'],
+  [
+    'watchersMs',
+    'After `NOSPACE`, watchers get this long to read the last writes before `Remediate` compacts.',
+  ],
+  [
+    'reclaimPauseMs',
+    'The operator pauses this long between two attempts to make room after `NOSPACE`.',
+  ],
+  ['defragPauseMs', 'Without a schedule, a member is defragmented at most once in this time.'],
   ['replicaLagMsMax', 'A replica may be this far behind its source, and still be `Ready`.'],
   [
     'stableWaitMs',
-    'The longest pause between reconciliations of an unhealthy or changing cluster.',
+    'The longest pause between reconciliations of an unhealthy or changing cluster, unless it is paused.',
   ],
   ['restMinMs', 'The shortest pause between reconciliations of an idle, healthy cluster.'],
   ['restMaxMs', 'The longest pause between reconciliations of an idle, healthy cluster.'],
