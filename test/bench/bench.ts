@@ -42,6 +42,7 @@ import { putScenarios } from './scenarios/put.ts';
 import { rangeScenarios } from './scenarios/range.ts';
 import { smallDiskScenarios } from './scenarios/small-disks.ts';
 import { steadyScenario } from './scenarios/steady.ts';
+import { waitScenarios } from './scenarios/waits.ts';
 import { watchScenarios } from './scenarios/watch.ts';
 
 const all: readonly Scenario[] = [
@@ -52,6 +53,7 @@ const all: readonly Scenario[] = [
   ...leaseScenarios,
   ...maintenanceScenarios,
   ...growthScenarios,
+  ...waitScenarios,
   ...controlPlaneScenarios,
   steadyScenario,
   ...smallDiskScenarios,
@@ -87,10 +89,10 @@ const plan = {
 const noApiserver = missingKubeApiserver();
 const noVolumes = missingSmallVolumes();
 
-function isChosen({ name, table, isLong, goals = [] }: Scenario): boolean {
+function isChosen({ name, table, isLong, needsVolumes, goals = [] }: Scenario): boolean {
   if (only.length > 0) return only.some((start) => name.startsWith(start));
   if (table === 'kubernetes') return !isQuick && noApiserver === false;
-  if (table === 'disks') return !isQuick && noVolumes === false;
+  if (needsVolumes === true) return !isQuick && noVolumes === false;
   return isQuick ? goals.length > 0 : isHuge || !isLong;
 }
 
@@ -145,7 +147,7 @@ const chosen = all.filter(isChosen);
 if (chosen.length === 0)
   refuse(`ONLY must match one of\n${all.map(({ name }) => name).join('\n')}`);
 if (noApiserver !== false && chosen.includes(apiserverScenario)) refuse(noApiserver);
-if (noVolumes !== false && chosen.some(({ table }) => table === 'disks'))
+if (noVolumes !== false && chosen.some(({ needsVolumes }) => needsVolumes === true))
   refuse(`a small disk ${noVolumes}`);
 console.log(`SEED=${plan.seed}`);
 if (noVolumes !== false && !isQuick && only.length === 0)

@@ -75,6 +75,7 @@ export const tables = {
   disks: 'On small disks',
   rest: 'At rest',
   starts: 'Starts',
+  waits: 'What a person waits for',
   ceiling: "The server's ceiling",
   kubernetes: 'Under kube-apiserver',
 } as const;
@@ -91,6 +92,8 @@ export type Scenario = {
   readonly onePairOf?: number;
   /** Both sides are measured at the same time, because they leave the machine almost idle. */
   readonly isSimultaneous?: boolean;
+  /** It limits a disk, which needs root and cgroup v1. */
+  readonly needsVolumes?: boolean;
   readonly goals?: readonly Goal[];
   run(target: Target, scale: Scale): Promise<Figures>;
 };

@@ -325,7 +325,7 @@ const portFirst = 30_000;
 const portCount = 1_000;
 let portNext = Math.floor(Math.random() * portCount);
 
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   for (let tries = 0; tries < portCount; tries += 1) {
     const port = portFirst + portNext;
     portNext = (portNext + 1) % portCount;

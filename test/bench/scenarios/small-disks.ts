@@ -102,6 +102,7 @@ export const smallDiskScenarios: readonly Scenario[] = ([1, 3] as const).flatMap
         title: `${who}, ${speed.writes.toLocaleString('en')} writes: ${load.title}`,
         table: 'disks',
         server,
+        needsVolumes: true,
         // Each member has its own volume, and waits for it most of the time.
         isSimultaneous: load.name === 'steady' || speed.writes === 120,
         ...(load.name === 'steady' && { onePairOf: load.length }),
