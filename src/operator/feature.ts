@@ -1,4 +1,4 @@
-/** A feature is one value: its pure steps, and what it does outside for each cluster. */
+/** A feature is one value: its pure steps, and `io`, which reads and writes for one cluster. */
 
 import type { Clock } from '../base/clock.ts';
 import type { Log, LogFields } from '../base/log.ts';
@@ -19,7 +19,10 @@ export type Feature = Steps & { readonly io?: (context: Context) => FeatureIo };
 /** The runner calls each hook for all features in turn. A cluster's passes never overlap. */
 export type FeatureIo = PassHooks & {
   credentials?(memberName: string): MemberCredentials;
-  /** Each resolves to false if nothing was done. Only a PlatformAction may use `byPlatform`. */
+  /**
+   * The executors of the feature's actions. Each resolves to false if nothing was done.
+   * `byPlatform` hands the action to the platform, and is allowed only for a PlatformAction.
+   */
   readonly execute?: { readonly [Kind in Action['kind']]?: Executor<ActionOf<Kind>> };
   /** A member's stream or the platform has reported a change. */
   changed?(): void;
@@ -29,24 +32,33 @@ export type FeatureIo = PassHooks & {
 };
 
 /**
- * These come in this order. An error before `planned` ends the pass without a status, so what
- * cannot be read is left out instead. A passive pod calls only the first two, and must not write.
+ * The hooks of a pass, in the order in which the runner calls them.
+ *
+ * An error before `planned` ends the pass without writing a status, so a hook leaves out what it
+ * cannot read instead of throwing. An operator pod without the Lease calls only `begin` and
+ * `connect`, which must not write there.
  */
 type PassHooks = {
   begin?(declared: DeclaredAccess): Promise<void>;
   /** Reads what `credentials` needs, before the members are asked. */
   connect?(declared: DeclaredAccess, snapshot: Snapshot): Promise<Partial<Observed>>;
-  /** Adds to what the platform, the members and the features before it have shown. */
+  /** Adds to what the platform, the members and the earlier features have observed. */
   observe?(soFar: Observed, declared: DeclaredAccess): Promise<Partial<Observed>>;
-  /** Adds what the feature remembers. No `await` comes between this and `planned`. */
+  /** Adds what the feature holds in memory. No `await` comes between this hook and `planned`. */
   recall?(observed: Observed): Partial<Observed>;
-  /** Sees the plan before its status is written. A number ends the pass, with that delay. */
+  /**
+   * Sees the plan before the status is written. If the hook resolves to a number, the pass ends
+   * here, and the next pass comes after that many milliseconds.
+   */
   planned?(result: ReconcileResult): void | Promise<number | undefined>;
-  /** May start the batch, to outlast the pass. The runner skips a batch that is claimed. */
+  /**
+   * Returns true if the feature takes charge of the batch, so that the batch can outlast the pass.
+   * The runner then skips that batch.
+   */
   claim?(batch: readonly Action[]): boolean;
-  /** Whether it needs another pass soon, although this one had nothing to do. */
+  /** Whether the feature needs another pass soon, although this pass had nothing to do. */
   isBehind?(): boolean;
-  /** Ends a pass, also one that has failed. */
+  /** Called at the end of every pass, even if the pass has failed. */
   end?(): void;
 };
 
@@ -73,11 +85,14 @@ export type Context = Surroundings & {
   readonly members: Members;
   readonly tokens: UserTokens;
   readonly fleet: Fleet;
-  /** What is known without waiting. */
+  /** The latest observations that are available without any request. */
   known(): Observed;
-  /** Stops at the first action that is premature, obsolete or not allowed, and resolves to false. */
+  /**
+   * Executes the actions in order. Stops, and resolves to false, at the first action that is
+   * premature, obsolete or not allowed.
+   */
   executeAll(actions: readonly Action[]): Promise<boolean>;
-  /** Does not ask whether the operator may act. */
+  /** Executes one action without checking `Platform.mayAct`. */
   execute(action: Exclude<Action, EmitEvent>): Promise<boolean>;
   /** Keeps an error in one cluster from ending the watch or timer that all clusters share. */
   guarded(work: () => unknown): void;

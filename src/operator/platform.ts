@@ -20,10 +20,13 @@ export interface Platform {
   readonly copyClient?: CopyClient | undefined;
   /** Begins a pass, before the members are asked. Resolves to the cluster that the pass works on. */
   prepare?(stored: EtcdCluster): Promise<EtcdCluster>;
-  /** Completes the operator's own credentials for a member. */
+  /** Adds the platform's part to the credentials with which the operator calls a member. */
   credentials?(cluster: EtcdCluster, memberName: string, own: MemberCredentials): MemberCredentials;
   declared(): DeclaredAccess;
-  /** What is known without waiting, which a failover relies on. `before` are the last targets. */
+  /**
+   * Returns what is known without any request, because a failover cannot wait. `before` has the
+   * targets of the previous snapshot.
+   */
   snapshot(cluster: EtcdCluster, before: readonly MemberTarget[]): Snapshot;
   /** Observes for a pass, after the members have answered. */
   observe(
@@ -36,11 +39,17 @@ export interface Platform {
   /** Resolves to false if the cluster was deleted or changed meanwhile. */
   writeStatus(cluster: EtcdCluster, status: EtcdClusterStatus): Promise<boolean>;
   execute(cluster: EtcdCluster, action: PlatformAction): Promise<unknown>;
-  /** Makes every write to these objects that is still under way fail. Absent if none can be late. */
+  /**
+   * Makes every write to these objects fail that is still on its way. A platform whose writes
+   * cannot arrive late does not have this method.
+   */
   revokeWrites?:
     | ((cluster: EtcdCluster, found: Revocable, time: string) => Promise<void>)
     | undefined;
-  /** Executes an action that only this platform knows, and resolves to whether it was still due. */
+  /**
+   * Executes an action that only this platform knows, and resolves to false if the action was no
+   * longer needed. Returns undefined for all other actions.
+   */
   intercept?(
     cluster: EtcdCluster,
     action: Action,

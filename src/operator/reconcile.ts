@@ -26,8 +26,9 @@ import { upgrades } from './features/upgrades/feature.ts';
 import { users } from './features/users/feature.ts';
 
 /**
- * Preparations, holds, io and reports run in this order, so a report sees those above it and may
- * override them. core/precedence.ts orders the other steps.
+ * Preparations, holds, io hooks and reports run in this order, so a feature's report sees the
+ * reports of the features above it, and may override them. core/precedence.ts orders the other
+ * steps.
  */
 export const operatorFeatures: readonly Feature[] = [
   membership,

@@ -17,7 +17,7 @@ export type ActionOf<Kind extends Action['kind']> = Extract<Action, { readonly k
 /** A feature adds the fields of each action that it executes itself, under the action's kind. */
 export interface FeatureActions {}
 
-/** The same for its actions that every platform executes in its own way. */
+/** Like `FeatureActions`, but for the actions that each platform executes in its own way. */
 export interface PlatformActions {}
 
 /** `what` says what the action does, for conditions and events. */
@@ -27,12 +27,12 @@ type Described<Kinds> = {
 
 declare const madeByGate: unique symbol;
 
-/** Allows one restart, stop or removal of a member. Only operations/gate.ts makes one. */
+/** Allows one restart, stop or removal of a member. Only operations/gate.ts issues permits. */
 export type Permit = {
   readonly [madeByGate]: true;
   /** `Checked`, or the name of an exemption. */
   readonly ground: string;
-  /** The workload as it was judged. The write fails if it has changed since. */
+  /** The workload that the gate has checked. The write fails if the workload has changed since. */
   readonly uid: string | undefined;
   readonly version: string | undefined;
 };
@@ -68,11 +68,11 @@ export type PlatformAction =
       readonly hasPeerTls?: boolean;
       readonly protections?: string;
     } & VolumeNamed)
-  /** Makes an earlier cluster's volume one of this cluster's, data and all. */
+  /** Adopts a volume that an earlier cluster has left, together with its data. */
   | ({ readonly kind: 'adopt-volume' } & VolumeNamed)
   /**
    * Marks the volume as retained, so that no member uses it. `until` is its expiry time, and
-   * `damage` its member's finding.
+   * `damage` is the damage that its member has found in the store.
    */
   | ({
       readonly kind: 'retain-volume';
@@ -81,19 +81,21 @@ export type PlatformAction =
     } & VolumeNamed)
   | ({ readonly kind: 'delete-volume' } & VolumeNamed)
   /**
-   * Retains a volume of the cluster that a restore replaces, apart from its successor's volumes.
+   * Retains a volume of the cluster that a restore replaces, and keeps it apart from the volumes of
+   * the restored cluster.
    */
   | ({ readonly kind: 'set-volume-aside'; readonly clusterId: string } & VolumeNamed)
-  /** Undoes `set-volume-aside` before the successor has formed. */
+  /** Undoes `set-volume-aside`, as long as the restored cluster has not formed. */
   | ({ readonly kind: 'take-volume-back' } & VolumeNamed)
   /**
-   * Creates a member's workload, and fails if there is one. With a permit it changes the workload
-   * instead, which restarts the process gracefully.
+   * Creates a member's workload, and fails if the workload exists. With a permit it updates the
+   * workload instead, which restarts the process gracefully.
    */
   | { readonly kind: 'ensure-member'; readonly member: MemberPlan; readonly permit?: Permit }
   /**
-   * Makes a founder join instead of found on every later start, and any workload wait for
-   * `ensure-member` before it restarts its pod. This restarts nothing.
+   * Changes a workload without restarting its pod. A founder then joins the cluster at every later
+   * start, instead of bootstrapping a new one. Any workload then waits for `ensure-member` before
+   * it restarts its pod.
    */
   | ({ readonly kind: 'settle-member' } & WorkloadNamed)
   /** Scales the workload back to exactly one process, without changing its template. */
@@ -104,7 +106,10 @@ export type PlatformAction =
   | ({ readonly kind: 'record-volume'; readonly volumeId: string } & WorkloadNamed)
   /** Removes a pod's scheduling gate. */
   | ({ readonly kind: 'start-instance' } & PodNamed)
-  /** Deletes an unready pod that its workload should have replaced. One that is ready by then stays. */
+  /**
+   * Deletes an unready pod that its workload should have replaced. The pod stays if it has become
+   * ready meanwhile.
+   */
   | ({ readonly kind: 'delete-instance'; readonly permit: Permit } & PodNamed)
   /** Annotates a pod with the time, which makes its kubelet refresh the mounted files. */
   | ({ readonly kind: 'refresh-instance'; readonly atMs: number } & PodNamed)
@@ -146,9 +151,12 @@ export type TrialAction =
       readonly kind: 'try-restore';
       readonly source: RestoreSource;
       readonly image: string;
-      /** Whether it requests as much as a member. */
+      /** Whether the trial requests as many resources as a member. */
       readonly isFullSize?: boolean;
-      /** The template of the member that will restore. After a rollback it is not the spec's. */
+      /**
+       * The pod template of the member that will restore. After a rollback it differs from the
+       * spec's.
+       */
       readonly podTemplate?: MemberPlan['podTemplate'];
       /** The node to run on, without asking the scheduler. */
       readonly nodeName?: string | undefined;

@@ -12,15 +12,17 @@ import type { MemberBootstrap } from './member-plan.ts';
 import type { Observed } from './observed.ts';
 
 /**
- * Returns the in-place restore that is in progress. A restore is requested while the status has the
- * cluster id that it names; the restored cluster's new id ends it permanently. It is active, and
- * the members stop, once the status also records a passed trial (restore/restore-trial.ts).
+ * Returns the in-place restore that is in progress.
+ *
+ * A restore is requested while its `replaces` equals the cluster id in the status, so the new id of
+ * the restored cluster ends the request for good. The restore is active, and the members stop, once
+ * the status also records that its trial has passed (restore/restore-trial.ts).
  */
 export function activeRestore(cluster: EtcdCluster): RestoreSpec | undefined {
   const restore = requestedRestore(cluster);
   const { restoring } = cluster.status ?? {};
   if (restore === undefined || restoring?.replaces !== restore.replaces) return undefined;
-  // A seed has the revision of its source.
+  // A replica's seed keeps the revision of its source, so it needs no bump.
   if (seedOf(restore)) return restore;
   const { bumpFrom } = restoring.source;
   // The EtcdBackup may have been deleted since; the status remembers its location.
@@ -38,7 +40,8 @@ export function requestedRestore(cluster: EtcdCluster): RestoreSpec | undefined 
   const { restore, replica } = spec;
   const replaces = status?.clusterID ?? '';
   const role = replicaStatusOf(cluster)?.role;
-  // A value that was written for a replica must not discard the writes after its promotion.
+  // A `reseeds` value that was set while the cluster was a replica must not discard the writes that
+  // came after its promotion.
   const isReseeded =
     replica?.reseeds === replaces + primarySuffix ||
     (replica?.reseeds === replaces && role === 'Replica');
@@ -76,7 +79,7 @@ export function isFromBucket(source: RestoreSource | undefined): boolean {
   return source !== undefined && 'place' in source.place && source.place.place.kind !== 'pvc';
 }
 
-/** Whether a trial needs the members' network access. */
+/** Whether the data comes over the network, so that a trial needs the members' network access. */
 export function isRemote(source: RestoreSource | undefined): boolean {
   return isFromBucket(source) || seedOf(source) !== undefined;
 }
@@ -105,7 +108,10 @@ function restoredToken(uid: string, replaced: string): string {
   return `${uid}-after-${replaced}`;
 }
 
-/** The restore's own timeout counts from the start of its process, which may wait for a node. */
+/**
+ * How long a restore may take. Its own timeout counts from the start of its process, so this adds
+ * the time for which its pod may wait for a node.
+ */
 export function restoreLimitMs(source: RestoreSource): number {
   return restoreTimeoutSeconds(source) * 1_000 + reconcileLimits.joinMsMax;
 }

@@ -19,7 +19,7 @@ export function alarmsOf(state: ClusterState): readonly RaisedAlarm[] {
     found.set(`${memberName} ${alarm}`, { memberName, memberId, alarm });
   };
   const nameOf = (id: bigint): string => {
-    // Where no hash has a majority, etcd's corruption check raises its alarm for the ID 0.
+    // If no hash has a majority, etcd's corruption check raises its alarm for the ID 0.
     if (id === 0n) return '(unknown)';
     const member = state.members.find((one) => (one.report?.memberId ?? one.listed?.id) === id);
     return member?.name ?? id.toString(16);
@@ -67,7 +67,7 @@ export function writeBlockingAlarm(state: ClusterState): Cause | undefined {
   return { reason: 'AlarmNoSpace', message };
 }
 
-/** Whether a quarter of the quota is used. Without a quota, the default one is the measure. */
+/** Whether a quarter of the quota is used. A member without a quota is measured by the default. */
 export function isFilling({ dbSizeInUse, dbSizeQuota = 0 }: MemberReport): boolean {
   return dbSizeInUse > (dbSizeQuota > 0 ? dbSizeQuota : defaultQuotaBytes) / 4;
 }

@@ -8,9 +8,12 @@ import { isBackingOff } from './refusals.ts';
 import { act, type Decision, type PlanInput } from './step.ts';
 
 /**
- * Applies those objects that are missing, were rendered differently, or were changed by others.
- * They disturb no member, so all go in one pass. One that is being deleted is left alone until it
- * is gone. So is one that was just refused, once there are members to look after.
+ * Applies the objects that are missing, were rendered differently, or were changed by others.
+ * Applying them disturbs no member, so all are applied in one pass.
+ *
+ * An object that is being deleted is skipped until it is gone. Once the cluster has formed, an
+ * object that the API server has just refused is skipped too, so that it does not hold up the
+ * members.
  */
 export function planObjects(
   input: PlanInput,
@@ -44,9 +47,9 @@ function causeOf(
   if (present.hash !== hash) return event('Normal', reason, `changed ${what}`);
   const { content } = present;
   if (content === undefined) return undefined;
-  // This content was already applied, and the API server or an admission rule changed it.
+  // The operator has already applied this content, and the API server or a webhook has changed it.
   if (content.metadata?.annotations?.[annotationKeys.overruled] === hash) return undefined;
-  // Controllers, such as those of load balancers, rewrite annotations.
+  // Annotations are not compared, because controllers such as those of load balancers rewrite them.
   const drift = driftOf(content, {
     ...object,
     metadata: Object.assign({}, object.metadata, { annotations: content.metadata?.annotations }),

@@ -1,12 +1,15 @@
-/** What the default for client TLS (features/tls/default-clients.ts) means for other parts. */
+/**
+ * How the default client TLS (features/tls/default-clients.ts) affects the rest of the operator.
+ */
 import type { TlsStage } from '../api/cluster/tls.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { clientSecretName } from '../resources/tls-names.ts';
 import { securedUrl } from './member-plan.ts';
 
 /**
- * The next `status.defaultClientTLS`, for a cluster whose spec has its defaults. It outlasts a
- * `tls.client` in the manifest, so that removing that field leads back to the default.
+ * The next `status.defaultClientTLS`, for a cluster whose spec has its defaults applied. The value
+ * is kept while the manifest has its own `tls.client`, so that removing that field leads back to
+ * the default.
  */
 export function clientDefaultOf({ spec, status }: EtcdCluster) {
   if (spec.tls?.client === undefined) return undefined;
@@ -15,8 +18,9 @@ export function clientDefaultOf({ spec, status }: EtcdCluster) {
 }
 
 /**
- * Whether the operator dials a member with TLS. It does so on a port that accepts both, unless TLS
- * is being turned off: the certificates may be gone by then. A lost status does not show that.
+ * Whether the operator dials a member with TLS. On a port that accepts both TLS and plain text it
+ * does, unless TLS is being turned off, because the certificates may be gone by then. If the status
+ * is lost, the operator cannot tell that TLS is being turned off, and uses TLS.
  */
 export function dialsTls({ spec, status }: EtcdCluster, stage: TlsStage | undefined): boolean {
   if (stage !== 'both') return stage === 'tls';
@@ -24,7 +28,10 @@ export function dialsTls({ spec, status }: EtcdCluster, stage: TlsStage | undefi
   return Boolean(spec.tls?.client ?? status?.defaultClientTLS) || !status?.clusterID;
 }
 
-/** Backups, followers and the plugin log in as root, so they use TLS even if clients get http. */
+/**
+ * The endpoints for backups, followers and the kubectl plugin. They log in as root, so they use TLS
+ * even if the status gives http URLs to other clients.
+ */
 export function ownEndpoints(cluster: EtcdCluster): Partial<EtcdClusterStatus['endpoints']> {
   const { endpoints, defaultClientTLS } = cluster.status ?? {};
   if (endpoints === undefined || defaultClientTLS === undefined) return endpoints ?? {};

@@ -6,15 +6,17 @@ import type { MemberFacts } from './state.ts';
 import type { StepInput } from './step.ts';
 
 /**
- * Only the member's open stream takes a finding back. Until then the status keeps it, because a
- * member that restarts or has been removed reports nothing, and its volume must still be kept.
+ * Returns the damage that the member has found. Only a report on the member's open stream clears a
+ * finding. Until then the status keeps the finding, because a member that restarts or has been
+ * removed reports nothing, and its volume must still be retained.
  */
 export function damageOf(
   { cluster }: StepInput,
   member: MemberFacts,
   streamed: FailoverReport | undefined,
 ): string | undefined {
-  // Without a quorum the volume may only be out of sight, as before a recreated cluster adopts it.
+  // A missing volume clears the finding only if there is a quorum. Otherwise the volume may just be
+  // unobserved, for example before a recreated cluster adopts it.
   if (member.volume === undefined && (member.listed || member.isRemoved)) return undefined;
   if (streamed && !member.isRemoved) return streamed.damage;
   const recorded = cluster.status?.damagedStores?.find(
@@ -24,7 +26,7 @@ export function damageOf(
   return recorded?.finding ?? (exit === false ? undefined : exit);
 }
 
-/** Whether a voter answers that has found no damage, and so could supply a new member. */
+/** Whether some voter answers and has found no damage, so that a new member could copy its data. */
 export function hasUndamagedVoter(members: readonly MemberFacts[]): boolean {
   return members.some(
     ({ entry, report, damage }) => entry?.isLearner === false && report && damage === undefined,

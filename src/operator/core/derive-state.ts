@@ -99,11 +99,15 @@ export function stateOf(seen: StepInput): ClusterState {
 }
 
 /**
- * A silent member's volume may be retained, and then the member returns and votes. That volume
- * leaves like a deleted one. As a loss, it could keep the others from being a quorum for ever.
+ * Returns the volume that counts as the member's own.
  *
- * A rebuild retains the volume before the removal. If the quorum goes in between, no user has given
- * that data up, and the member's return may bring the quorum back.
+ * If the volume of a silent member is retained, the member may still return and vote. Its volume
+ * then counts as being deleted, and not as lost: a member that counted as lost could keep the
+ * others from ever being a quorum.
+ *
+ * A rebuild retains the volume before it removes the member. If the quorum is lost in between, the
+ * volume still counts as the member's. No user has given that data up, and the member's return may
+ * bring the quorum back.
  */
 function volumeOf(
   volumes: readonly ObservedVolume[],
@@ -120,8 +124,9 @@ function volumeOf(
 }
 
 /**
- * The same volumes, once a hibernation or a user has deleted their workloads. A survivor's list may
- * lack a removal, so the status must have the member too.
+ * The volumes that an interrupted rebuild has retained (see `volumeOf`), for members whose
+ * workloads a hibernation or a user has deleted since. A survivor's member list may have missed a
+ * removal, so the status must list the member as a voter too.
  */
 function keptForVoters({ cluster, observed }: StepInput, { kind, members }: Membership) {
   const isVoter = (name: string): boolean =>
@@ -133,7 +138,10 @@ function keptForVoters({ cluster, observed }: StepInput, { kind, members }: Memb
   );
 }
 
-/** The scheduler refuses every pod until its new claim is bound, which is no trouble at first. */
+/**
+ * The scheduler refuses every pod until its new claim is bound, so a pod counts as unschedulable
+ * only after `bindingMsMax`.
+ */
 function withGrace(pod: ObservedPod | undefined, nowMs: number) {
   if (pod === undefined || !isUnschedulable(pod)) return pod;
   if (nowMs - (pod.waitingSinceMs ?? 0) >= reconcileLimits.bindingMsMax) return pod;
@@ -151,11 +159,13 @@ function hasFormedBefore({ cluster, observed }: StepInput): boolean {
   if (workloads.some(({ bootstrap }) => bootstrap.initialClusterState === 'existing')) return true;
   // A restore forms a new cluster even if volumes of removed members remain.
   if (activeRestore(cluster) !== undefined) return false;
-  // Founders start with one entry each, and only a leader commits more. It may have gone unseen.
+  // Each founder starts with one log entry per founder, and only a leader commits more. A longer
+  // log therefore proves a leader, even if the operator never saw it.
   const founders = workloads[0]?.bootstrap.initialCluster.length ?? Infinity;
   const hadLeader = reportsIn(observed).some(({ raftIndex }) => raftIndex > founders);
   if (hadLeader && !isInMemory(cluster) && bootstrapSource(cluster) === undefined) return true;
-  // A bootstrap says NotFormed before it makes a claim. Claims without that have outlived a status.
+  // A bootstrap writes NotFormed to the status before it creates a claim. Claims without that
+  // status belong to a cluster that has formed and whose status was lost.
   const isForming =
     cluster.status && (conditionIn(cluster.status, 'Degraded')?.status ?? 'Unknown') === 'Unknown';
   const hasOldClaims =
@@ -181,7 +191,10 @@ function clusterIds(
   return { clusterId, clusterIdConflict: texts.join(', ') };
 }
 
-/** Names of all members that are listed, run, or left something; each with its list entry. */
+/**
+ * The names of all members that etcd lists, or that have a workload, pod or volume. Each name maps
+ * to its entry in the member list.
+ */
 function memberNames(
   input: StepInput,
   list: readonly ListedMember[] | undefined,
@@ -238,8 +251,9 @@ function byOrdinal(a: MemberFacts, b: MemberFacts): number {
 }
 
 /**
- * Whether a missing leader is only an election in progress: enough voters answer, and they recently
- * followed a leader. If that lasts, something is keeping them apart.
+ * Whether the leader is missing only because an election is in progress: a majority of voters
+ * answers, and some member has recently heard a leader. After `electionMs` it is no longer an
+ * election, because something keeps the voters apart.
  */
 function isElecting({ observed, nowMs }: StepInput, { members }: Membership): boolean {
   const reports = reportsIn(observed);
@@ -254,8 +268,9 @@ function isElecting({ observed, nowMs }: StepInput, { members }: Membership): bo
 }
 
 /**
- * A pod is ready only with a quorum. After a node's death that verdict is stale for a minute, so
- * against a member that denies the quorum it takes a quorum of pods.
+ * Whether the cluster seems to have a quorum that the operator cannot reach. A pod is ready only
+ * with a quorum, so one ready pod is enough. But readiness is stale for a minute after a node has
+ * died, so if any member denies having a quorum, a quorum of pods must be ready.
  */
 function isUnseen(membership: Membership, members: readonly MemberState[]): boolean {
   const denying = members.filter(
@@ -265,8 +280,9 @@ function isUnseen(membership: Membership, members: readonly MemberState[]): bool
     (one) =>
       isServing(one) && ['Unseen', 'Unready'].includes(one.verdict.state) && !denying.includes(one),
   );
-  // A learner may give no list. The size in the spec would be too large while the cluster grows.
-  // A member that has been removed exits cleanly at every start.
+  // A learner may give no member list, so the voters are then counted from the observed members.
+  // The size in the spec would be too large while the cluster grows. Removed members are left out:
+  // they exit cleanly at every start.
   const left = members.filter(
     ({ pod }) => pod?.container.state !== 'waiting' || !exitsCleanly(pod),
   );

@@ -7,8 +7,9 @@ import type { MemberIdentity } from './state.ts';
 import type { StepInput } from './step.ts';
 
 /**
- * A member's identity as its workload records it, or else the status. The name decides it only for
- * a new member, and for one that 0.2.0 or earlier started. Undefined for a foreign member.
+ * Returns a member's identity as its workload records it, or else as the status does. The identity
+ * is derived from the name only for a new member, and for a member that 0.2.0 or earlier started.
+ * Undefined for a foreign member.
  */
 export function identityOf(
   input: Pick<StepInput, 'cluster' | 'settings'> & {

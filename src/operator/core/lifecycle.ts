@@ -1,4 +1,4 @@
-/** Where a cluster is in its life, and in a takeover. Steps declare in which of these they run. */
+/** The cluster's lifecycle stage and its takeover phase. Each step declares in which it runs. */
 
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { activeRestore, formedClusterId } from './active-restore.ts';
@@ -6,7 +6,9 @@ import type { Observed, ObservedWorkload } from './observed.ts';
 import type { Lifecycle, MemberState, TakeoverPhase } from './state.ts';
 import type { StepInput } from './step.ts';
 
-/** The first that applies counts: a restore ends a recovery, and both postpone a hibernation. */
+/**
+ * The first stage that applies counts: a restore ends a recovery, and both postpone a hibernation.
+ */
 export function lifecycleOf(
   input: StepInput,
   members: readonly MemberState[],
@@ -36,13 +38,16 @@ function mayHibernate({ cluster, observed }: StepInput, members: readonly Member
   );
 }
 
-/** A deleted claim lasts only as long as its pod, whether or not that has just answered. */
+/**
+ * Whether the member's pod still holds a deleted claim. The data lasts only as long as that pod,
+ * whether or not the member has just answered.
+ */
 function holdsDeletedClaim({ volume, pod, report, verdict }: MemberState): boolean {
   if (volume?.state !== 'deleting' || pod?.isBeingDeleted !== false) return false;
   return report !== undefined || (pod.container.state === 'running' && !verdict.nodeProblem);
 }
 
-/** The workloads whose template or pod would found the cluster on an empty disk. */
+/** The workloads whose template or pod would bootstrap a new cluster on an empty disk. */
 export function unsettledFounders({ workloads, pods }: Observed): readonly ObservedWorkload[] {
   return workloads.filter(
     (workload) =>

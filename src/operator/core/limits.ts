@@ -1,8 +1,8 @@
-/** The waits for other programs, unless the operator's flags set them. */
+/** How long the operator waits for other programs, unless its flags set other times. */
 export const defaultWaits = Object.freeze({
   /** Enough for a client that syncs its endpoints every minute to learn of a new voter. */
   endpointSyncMs: 70_000,
-  /** By then a kubelet has refreshed a mounted Secret without being prompted. */
+  /** Enough for a kubelet to refresh a mounted Secret by itself. */
   secretSyncMs: 120_000,
 });
 
@@ -22,43 +22,55 @@ export const reconcileLimits = Object.freeze({
   bindingMsMax: 30_000,
   /** The most ordinals searched for a free name; retained volumes occupy names. */
   ordinalsMax: 1_000,
-  /** Restarts on an empty disk before the data counts as lost; kubelet takes about 30 s. */
+  /** Restarts on an empty disk before the data counts as lost. They take kubelet about 30 s. */
   emptyStartsMin: 2,
   /** Restarts in a row after which the cause of a crash counts as permanent. */
   crashRestartsMin: 3,
-  /** One crash may have any cause. A process that has ended after two restarts will end again. */
+  /**
+   * A single crash may have any cause, but a process that ends after two restarts will end again.
+   */
   restartsMax: 2,
-  /** A member that is down for less may only be restarting, or pulling its image again. */
+  /**
+   * A member that is down for a shorter time may only be restarting, or pulling its image again.
+   */
   downMsMin: 30_000,
   /** How long a phase of an operation may take, unless `progressDeadline` is longer. */
   phaseMsMax: 600_000,
-  /** Enough for an autoscaler's node and an image. A move that is not needed is then undone. */
+  /**
+   * How long a new member may take to join: enough for an autoscaler to add a node, and to pull an
+   * image. An optional move is undone after this time.
+   */
   joinMsMax: 300_000,
   /** How long a successor waits for a new node before its predecessor frees one. */
   newNodeMsMax: 60_000,
-  /** Kubelet waits 20 s before the third of those restarts, and 40 s before the next. */
+  /**
+   * Kubelet waits 20 s before the third restart of a crashing container, and 40 s before the next.
+   */
   backOffMsMin: 35_000,
-  /** How long past its grace period a process may be stopping before its node is named. */
+  /** How long a pod may be terminating past its grace period before the status blames its node. */
   nodeSilenceMs: 60_000,
   /** The time that watchers get to read the last write before a NOSPACE alarm. */
   watchersMs: 5_000,
   /** The time that members get to finish a compaction. */
   compactionMs: 10_000,
-  /** The pause between attempts to make room; a store that refills sooner is too small. */
+  /** The pause between attempts to reclaim space. A store that fills up sooner is too small. */
   reclaimPauseMs: 60_000,
   /** The minimum interval between unscheduled defragmentations of one member. */
   defragPauseMs: 3_600_000,
   /** The polling interval of a stable cluster; watches and streams wake the operator earlier. */
   stableWaitMs: 15_000,
   /**
-   * The same for a cluster at rest, drawn from this range to spread a fleet's passes. It bounds
-   * how late a changed Secret is noticed, which the manual states.
+   * The polling interval of a cluster at rest is drawn from this range, to spread a fleet's passes.
+   * It bounds how late a changed Secret is noticed, and the manual states that bound.
    */
   restMinMs: 80_000,
   restMaxMs: 100_000,
-  /** A replica's lag that is no fault: it allows for a new follower, and for clocks that differ. */
+  /**
+   * The lag up to which a replica counts as healthy. It allows for a restarted follower and clock
+   * skew.
+   */
   replicaLagMsMax: 30_000,
-  /** How long what a pass has read of passwords and users serves the next ones. */
+  /** How long later passes reuse the passwords and users that a pass has read. */
   freshMs: 10_000,
   /** The delay before the pass that reads a status just written. */
   recordWaitMs: 50,

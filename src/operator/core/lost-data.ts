@@ -28,7 +28,10 @@ export function hasNoUsableMember(input: PlanInput): boolean {
   return restoreAdvice(input) !== undefined;
 }
 
-/** Undefined while any member or volume may have the data, and once a restore is requested. */
+/**
+ * Returns the cause and the remedies if all data is lost. Undefined while any member or volume may
+ * have the data, and once a restore is requested.
+ */
 export function lossOfAllData(input: PlanInput): Cause | undefined {
   const isSalvageable = input.state.members.some((member) => logHoleOf(input, member));
   return isSalvageable ? undefined : restoreAdvice(input);
@@ -40,7 +43,7 @@ function restoreAdvice(input: PlanInput): Cause | undefined {
   const id = formedClusterId(cluster);
   if (id === '' || hasQuorum(state) || requestedRestore(cluster) || spec.hibernate)
     return undefined;
-  // The old members of a takeover have volumes too, and that feature names the way to them.
+  // The old members of a takeover have volumes too, and the takeover feature says how to use them.
   if (isBeingTakenOver(state.takeover)) return undefined;
   const hasOtherVolumes =
     observed.keptVolumes.length > 0 ||
@@ -50,8 +53,8 @@ function restoreAdvice(input: PlanInput): Cause | undefined {
     ({ peerURL, state }) => peerURL === undefined && state !== undefined && state !== 'Lost',
   );
   if (hasOtherVolumes || hasForeignMember) return undefined;
-  // An unbound claim is empty if it was made for a learner or for a restore that was withdrawn.
-  // A voter's may be coming back from a snapshot.
+  // An unbound claim is empty if it was made for a learner or for a restore that was withdrawn. A
+  // voter's unbound claim may be waiting for a volume that is restored from a snapshot.
   const learners = status?.members.filter(({ isLearner }) => isLearner).map(({ name }) => name);
   const members = state.members.filter(
     ({ name, volume }) =>
@@ -84,10 +87,12 @@ function restoreAdvice(input: PlanInput): Cause | undefined {
   return withRemedies({ reason: needsRestore, message }, rebind, ...restores);
 }
 
-/** A pod keeps its deleted claim, and the data on it, for as long as it runs. */
+/**
+ * Whether the member has no usable data. A running pod keeps its deleted claim, and so its data.
+ */
 function isWithoutData(member: MemberState, nowMs: number): boolean {
   const { verdict, report, volume, workload, pod } = member;
-  // No recovery starts from a store that differed from a quorum of others.
+  // A store that differed from a quorum of other stores is never used for a recovery.
   if (exitsWithoutData(member, nowMs) || report?.store === 'alone') return true;
   // No leader has reached this learner yet.
   if (report?.isLearner && report.raftIndex === 0) return true;
@@ -100,7 +105,10 @@ function isWithoutData(member: MemberState, nowMs: number): boolean {
   return verdict.state === 'Lost' && report === undefined && !holdsClaim;
 }
 
-/** Stored backups outlive their EtcdBackups, and others may never have had one. */
+/**
+ * The suggestion if no EtcdBackup can be restored. The destination may still have backups: stored
+ * backups outlive their EtcdBackups, and some never had an EtcdBackup.
+ */
 function withoutBackupObject(
   { cluster, settings: { advice } }: PlanInput,
   isDamaged: boolean,

@@ -3,11 +3,12 @@ import type { TlsStage } from '../api/cluster/tls.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 
 /**
- * The facts of a member's first start: they are frozen into the workload so that a later change of
- * the cluster does not change its command line (and restart it), and so that an operator that
- * crashed while forming a cluster continues with the very same list. The state is `new` for
- * founders and only until the cluster has formed: a founder whose disk is emptied later must not
- * found another cluster under its old identity.
+ * The facts of a member's first start. They are frozen into the workload, so that a later change of
+ * the cluster does not change the member's command line and restart it. An operator that crashed
+ * while forming a cluster also continues with the very same list.
+ *
+ * The state is `new` only for founders, and only until the cluster has formed: a founder whose disk
+ * is emptied later must not bootstrap another cluster under its old identity.
  */
 export type MemberBootstrap = {
   readonly initialCluster: readonly { readonly name: string; readonly peerUrl: string }[];
@@ -25,7 +26,7 @@ export type VolumePlan = {
   readonly accessModes: string;
   readonly storageClassName: string | undefined;
   readonly sizeRequest: string;
-  /** The volume dies with the EtcdCluster (owner reference). */
+  /** Whether an owner reference deletes the volume together with the EtcdCluster. */
   readonly isOwned: boolean;
   /** Set if its member has the default peer TLS. */
   readonly hasPeerTls?: true;
@@ -43,7 +44,10 @@ export type MemberAddress = { readonly peerUrl: string; readonly clientUrl: stri
 /** Quantities by the name of their resource, such as `memory`. */
 export type DefaultRequests = Readonly<Record<string, string>>;
 
-/** What all members share. It is recorded on each workload; a member with another is outdated. */
+/**
+ * The settings that all members share. Each workload records its template, and a member is outdated
+ * if that differs from the wanted template.
+ */
 export type MemberTemplate = {
   readonly image: string;
   readonly etcdOptions: readonly string[];
@@ -56,7 +60,7 @@ export type MemberTemplate = {
   readonly fastFailover?: false | undefined;
   /** True if the platform assigns the user and group IDs, as OpenShift does. */
   readonly assignedUserIds?: true | undefined;
-  /** Each applies unless the pod template has a request or a limit for its resource. */
+  /** Each default applies unless the pod template has a request or a limit for that resource. */
   readonly defaultRequests?: DefaultRequests | undefined;
   /** The value of the annotation that last asked for a restart. */
   readonly restartedAt?: string | undefined;
@@ -69,13 +73,13 @@ export type MemberPlan = MemberTemplate &
     readonly ordinal: number;
     readonly workloadName: string;
     readonly bootstrap: MemberBootstrap;
-    /** '' for Memory before its pod is known. */
+    /** The id of the member's volume; '' for an in-memory volume whose pod is not known yet. */
     readonly volumeId: string;
     /** The name of the volume's claim, if it has one. */
     readonly claimName?: string | undefined;
     /** The backup to restore before the founding member's first start. */
     readonly restore?: RestoreSource | undefined;
-    /** The image that does so. */
+    /** The image that runs the restore. */
     readonly restoreImage?: string | undefined;
     /** For a restore in place: the value of `declaredNamesVariable`. */
     readonly declaredNames?: string | undefined;
@@ -86,15 +90,17 @@ export type MemberPlan = MemberTemplate &
     readonly volumeBytes?: number | undefined;
     /** If undefined, the server's default or the value in the options applies. */
     readonly quotaBytes?: number | undefined;
-    /** The member that leaves once this one votes. */
+    /** The member that leaves once this member votes. */
     readonly predecessor?: string | undefined;
     /** The UID of a pod that is replaced although its template is current. */
     readonly replacedPod?: string | undefined;
     /** A recovery token: the member forces a new cluster from its data, once per token. */
     readonly recovery?: string | undefined;
-    /** The revision from which that recovery's bump counts, if not from the member's own. */
+    /**
+     * The revision to which that recovery adds its bump. If undefined, it is the member's revision.
+     */
     readonly bumpFrom?: number | undefined;
-    /** Whether that recovery ends the member's log at a hole. */
+    /** Whether that recovery truncates the member's log at a hole. */
     readonly cutsLog?: boolean | undefined;
   };
 

@@ -24,7 +24,7 @@ import { keptImage } from './template/data-format.ts';
 import { backupImage } from './template/release.ts';
 import { volumeQuota } from './template/volume-quota.ts';
 
-/** The plan of one member. Its bootstrap and its volume are fixed, and so are passed in. */
+/** Plans one member. Its bootstrap and its volume never change, so the caller passes them in. */
 export function memberPlan(
   input: PlanInput,
   name: string,
@@ -55,7 +55,10 @@ export function memberPlan(
 /** Linux starts no process with a variable above 128 KiB, and Kubernetes needs `$` doubled. */
 const declaredNamesBytesMax = 60_000;
 
-/** A new cluster gets none, because its EtcdUsers and EtcdRoles may be applied a moment later. */
+/**
+ * The names of the declared users and roles, for a restore in place. A new cluster gets no names,
+ * because its EtcdUsers and EtcdRoles may be applied a moment later.
+ */
 function declaredNamesOf({ cluster, observed: { access } }: PlanInput) {
   if (activeRestore(cluster) === undefined || access?.hasAllUsers !== true) return {};
   const stays = (one: EtcdUser | EtcdRole): boolean =>
@@ -134,7 +137,7 @@ function tokenOf({ cluster, observed }: StepInput, name: string): string {
   return origin === '' ? cluster.metadata.uid : origin;
 }
 
-/** Escapes the URL that stands in for the name of an unstarted foreign member. */
+/** Escapes `=` and `,`, because an unstarted foreign member has its URL in place of a name. */
 function safeName(name: string): string {
   return name.replace(/[=,]/g, '_');
 }

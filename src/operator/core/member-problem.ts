@@ -29,9 +29,10 @@ export function lossOf(input: StepInput, member: MemberFacts): Problem | undefin
 }
 
 /**
- * Healthy means: a quorum lists it, its process runs the template asked for, it follows the leader
- * of the newest term, has caught up, and (for a voter) kubelet calls it ready. Everything the
- * operator does to one member requires that all others are healthy in this sense.
+ * Returns the first reason why the member is unhealthy. A member is healthy if a quorum lists it,
+ * its process runs the template that its workload asks for, it follows the leader of the newest
+ * term, it has caught up, and (for a voter) its pod is ready. The operator disrupts a member only
+ * while all others are healthy in this sense.
  */
 export function problemOf(
   { observed, nowMs }: StepInput,
@@ -47,8 +48,8 @@ export function problemOf(
     if (isRemoved) return { kind: 'Unlisted' };
     return pod && !report ? silent : { kind: 'NoQuorum' };
   }
-  // A member that the operator does not run is judged by its report alone. The pod of a deleted
-  // workload answers until the garbage collector gets to it.
+  // A member that the operator does not run is judged by its report alone. That does not apply to
+  // the pod of a deleted workload, which answers until the garbage collector deletes it.
   if (!workload && !old)
     return report && !pod ? raftProblemOf(around, report, listed) : { kind: 'NoWorkload' };
   if (workload?.isBeingDeleted) return { kind: 'WorkloadDeleted' };
@@ -59,12 +60,12 @@ export function problemOf(
   if (workload && awaitsRestart(pod, workload)) return { kind: 'AwaitsRestart' };
   if (isStopped) return { kind: 'NotRunning' };
   if (report?.isLoading === true) return { kind: 'Loading' };
-  // The checks below say more about a member without a leader, and whether a damaged one follows.
+  // For NoLeader and Damaged, the checks below say more, such as whether the member follows.
   if (outage && outage !== 'NoLeader' && outage !== 'Damaged') return { kind: outage };
   if (report === undefined) return silent;
   if (listed.isLearner || pod.isReady || isWronglyAlarmed(report) || member.damage !== undefined)
     return raftProblemOf(around, report, listed);
-  // A member that has just started has no leader either, and that needs no advice.
+  // A member that has only just started has no leader either, and does not count as cut off.
   const { container, heldBy } = pod;
   const hasRun =
     container.state === 'running' && nowMs - container.startedMs >= reconcileLimits.downMsMin;
@@ -73,8 +74,9 @@ export function problemOf(
 }
 
 /**
- * The last condition of health. Without a better copy a damaged voter is all that clients have, so
- * it counts as healthy while it serves them: it gets new certificates and releases.
+ * The last check of health. If no member has a better copy of the data, a damaged voter is all that
+ * clients have. It then counts as healthy while it serves them, so that it still gets new
+ * certificates and releases.
  */
 export function damageProblemOf(
   { damage, pod, isLearner }: MemberFacts,

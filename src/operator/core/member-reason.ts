@@ -1,4 +1,6 @@
-/** Puts a member's verdict into words. Nothing decides by them. */
+/**
+ * Puts a member's verdict into words. The words are for people, and no decision depends on them.
+ */
 
 import { isoSeconds } from '../api/conditions.ts';
 import { lastExitReason, notRunningReason } from './pod-state.ts';
@@ -53,7 +55,7 @@ export function describeUnhealthy(members: readonly MemberState[]): readonly str
   return members.flatMap((one) => (isHealthy(one) ? [] : `${one.name}: ${unhealthyReason(one)}`));
 }
 
-/** The same, but only for problems that a missing quorum does not explain. */
+/** Like `describeUnhealthy`, but only for problems that a missing quorum does not explain. */
 export function describeMemberProblems({ members }: ClusterState): readonly string[] {
   return describeUnhealthy(
     members.filter(

@@ -1,15 +1,19 @@
-/** Derives the member list, only from what members report: a voter's list, or its metrics. */
+/** Derives the member list from what members report: a voter's own list, or its metrics. */
 
 import type { ListedMember, MemberList, MemberReport } from './observed.ts';
 
 export type Membership = {
   /**
-   * A quorum has just confirmed a `confirmed` list, and only that justifies a change. A `local` one
-   * is a member's own, and may lack the last changes. It is `unknown` if no member gives a list.
+   * - `confirmed`: a quorum has just confirmed the list. Only such a list justifies a change.
+   * - `local`: the list is one member's own, and may lack the latest changes.
+   * - `unknown`: no member gives a list.
    */
   readonly kind: 'confirmed' | 'local' | 'unknown';
   readonly members: readonly ListedMember[];
-  /** The one exception: the status stands in for members that show no list (public-reports.ts). */
+  /**
+   * Whether the list comes from the status, because the members show no list (public-reports.ts).
+   * This is the only case in which the list does not come from the members.
+   */
   readonly isGuessed: boolean;
 };
 

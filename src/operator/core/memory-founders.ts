@@ -5,10 +5,11 @@ import { isInMemory, quorumOf } from './state.ts';
 import type { StepInput } from './step.ts';
 
 /**
- * Drops the answers of a new in-memory cluster that would not outlast its founders' pods. Kubelet
- * reports late, so a pod that was given up as stuck may yet start and vote before it is replaced.
- * Such a cluster is not recorded, and the bootstrap starts over. That loses nothing, because the
- * client Service selects no pod until the cluster has formed.
+ * Ignores the answers of a new in-memory cluster whose founders' pods are about to be replaced.
+ *
+ * Kubelet reports late, so a pod that the operator has given up as stuck may still start and vote
+ * before it is replaced. Such a cluster is not recorded, and the bootstrap starts over. That loses
+ * nothing, because the client Service selects no pod until the cluster has formed.
  */
 export function withoutAbortedBootstrap(input: StepInput): StepInput {
   const { cluster, observed } = input;

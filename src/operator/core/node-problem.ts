@@ -11,7 +11,10 @@ import type { StepInput } from './step.ts';
 
 type Placed = Pick<MemberFacts, 'pod' | 'volume' | 'report'>;
 
-/** The deleted Node that the volume is local to. Zonal volumes are unaffected. */
+/**
+ * The name of the Node that the volume is local to, if that Node was deleted. Zonal volumes are
+ * unaffected.
+ */
 export function deletedNodeOf(
   { observed }: StepInput,
   { volume, report }: Placed,
@@ -42,10 +45,11 @@ export function nodeProblemOf(input: StepInput, { pod, volume }: Placed): NodePr
   if (observed.nodes === undefined || volume === undefined || pod?.nodeName !== '')
     return undefined;
   const terms = observed.volumeAffinities?.get(volume.id);
-  // Without the right to read the volume, only the node that it was made for is known.
+  // Without the right to read the PersistentVolume, only the node for which the volume was
+  // provisioned is known.
   const reaches = (one: ObservedNode): boolean =>
     terms === undefined ? (volume.selectedNode ?? one.name) === one.name : matches(one, terms);
-  // No node that returns would help a claim that gets no volume.
+  // If the claim gets no volume, the return of a node would not help.
   if (!isUnschedulable(pod) || volume.refusal !== undefined) return undefined;
   const near = [...observed.nodes.values()].filter(reaches);
   const ready = near.filter(({ silentSinceMs }) => silentSinceMs === undefined);
@@ -54,12 +58,15 @@ export function nodeProblemOf(input: StepInput, { pod, volume }: Placed): NodePr
   return { kind: 'NoReadyNode', node: last };
 }
 
-/** While a pod is away, other members may take all nodes that reach its volume. */
+/**
+ * While a member's pod is away, other members may occupy all nodes that reach its volume. Their
+ * anti-affinity then keeps the pod from being scheduled.
+ */
 function crowdingOf(input: StepInput, near: readonly ObservedNode[]): NodeProblem | undefined {
   const { observed } = input;
   const rivalOn = (node: ObservedNode) =>
     observed.pods.find((one) => hasAntiAffinityConflict(input, one, node));
-  // A cordon ends, so such a node is waited for.
+  // A cordon is temporary, so a cordoned node counts as usable here.
   const rivals = near.filter((one) => isEligible(input, uncordoned(one))).map(rivalOn);
   const [rival] = rivals;
   if (rival === undefined || rivals.includes(undefined)) return undefined;
@@ -67,7 +74,7 @@ function crowdingOf(input: StepInput, near: readonly ObservedNode[]): NodeProble
   return { kind: 'AntiAffinity', rival };
 }
 
-/** What helps when the member cannot be replaced. */
+/** The suggestion for a member with a node problem, if the member cannot be replaced. */
 export function nodeRemedy({ cluster }: StepInput, member: MemberState): Suggestion | undefined {
   const { node, rival } = member.verdict.nodeProblem ?? {};
   if (rival === undefined) return node && nodeDeletionRemedy(node);

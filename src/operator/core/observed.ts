@@ -14,17 +14,18 @@ import type { UpdateBackup } from './observed/upgrades.ts';
 import type { ObservedAccess } from './observed/users.ts';
 
 /**
- * One snapshot of a cluster, taken by its platform (Kubernetes, or local processes) and
- * the only thing reconcile looks at besides the resource itself. Words are neutral: a *workload*
+ * One snapshot of a cluster, taken by its platform (Kubernetes, or local processes) and the only
+ * thing reconcile looks at besides the resource itself. The terms fit both platforms: a *workload*
  * is what keeps one member's process running (a StatefulSet with one replica; a supervised
- * process), a *volume* is its data (a PersistentVolumeClaim; a directory), and a *pod* is,
- * under `etcd-ts up`, one run of that process.
+ * process), a *volume* is its data (a PersistentVolumeClaim; a directory), and a *pod* is, under
+ * `etcd-ts up`, one run of that process.
  *
  * Duties of a platform:
  * - Read your own writes: every action this operator has executed must be visible (wait until the
  *   caches have caught up, or read live). The rule «never two members down» rests on it.
  * - Unknown is a value. A member that does not answer is `unreachable`, never an exception.
- * - Workloads, volumes and objects of this cluster's UID only, but `takenNames` of everything.
+ * - Report only the workloads, volumes and objects with this cluster's UID. Only `takenNames`
+ *   covers those of any cluster.
  *
  * A feature adds the fields that only it reads, in its own folder.
  */
@@ -39,20 +40,28 @@ export interface Observed extends ObservedPlacement {
    * them: volumes that an earlier cluster of the same name left behind, for example.
    */
   readonly takenNames: readonly string[];
-  /** Volumes that an earlier cluster of this name kept, and that this one could adopt. */
+  /** Volumes that an earlier cluster of this name has left, and that this cluster could adopt. */
   readonly keptVolumes: readonly KeptVolume[];
-  /** Absent if they need no comparison, or no later history has continued them. */
+  /**
+   * How the kept volumes compare with the backups. Absent if they need no comparison, or if no
+   * later history has continued their data.
+   */
   readonly keptData?: KeptData | undefined;
-  /** By volume ID, for the volumes of a restore that is taken back; absent until they are read. */
+  /** What the volumes of a withdrawn restore contain, by volume ID. Absent until they are read. */
   readonly volumeReadings?: ReadonlyMap<string, VolumeReading> | undefined;
   /** Volumes that restores have replaced; they are kept but unused. */
   readonly replacedVolumes?: readonly ReplacedVolume[];
   /** Foreign objects that have names we need, found when a write was refused. */
   readonly foreignObjects: readonly ForeignObject[];
   readonly refusedWrites?: readonly RefusedWrite[] | undefined;
-  /** The resources that the namespace's policies settle; undefined if they were not read. */
+  /**
+   * The compute resources, such as `memory`, that the namespace's policies govern. Undefined if the
+   * policies were not read.
+   */
   readonly governedResources?: readonly string[] | undefined;
-  /** Whether as many other clusters are adding a member as the operator allows. */
+  /**
+   * Whether the limit on clusters that add a member at the same time is reached by other clusters.
+   */
   readonly isCopyHeldBack?: boolean | undefined;
   /** Each member's own report, including listed members without a workload. */
   readonly views: readonly MemberView[];
@@ -118,7 +127,10 @@ export type ObservedWorkload = {
   readonly image: string;
   /** Whether the image or command line differs from what the operator set. */
   readonly isAltered: boolean;
-  /** Why the API server refuses its pod; undefined if it has one, or no refusal is known. */
+  /**
+   * Why the API server refuses the workload's pod; undefined if the pod exists, or no refusal is
+   * known.
+   */
   readonly refusal?: string | undefined;
   /** The requested number of processes; the operator always sets 1. */
   readonly replicas: number;
@@ -127,11 +139,17 @@ export type ObservedWorkload = {
    * undefined means that no pod will be restarted.
    */
   readonly revision: string | undefined;
-  /** Whether any change of its template restarts the pod, also one that others make. */
+  /**
+   * Whether any change of the workload's template restarts the pod, even a change by someone else.
+   */
   readonly isRolling?: boolean;
-  /** Whether it holds a restart back, as one that `kubectl rollout restart` has asked for. */
+  /**
+   * Whether the workload holds back a requested restart, such as from `kubectl rollout restart`.
+   */
   readonly isRestartAsked?: boolean;
-  /** The volume its identity is bound to; '' until known (Memory before the pod exists). */
+  /**
+   * The volume to which the member's identity is bound; '' for an in-memory volume without a pod.
+   */
   readonly volumeId: string;
   /** The volume size that the quota was computed for; undefined for members without a quota. */
   readonly volumeBytes?: number | undefined;
@@ -139,7 +157,9 @@ export type ObservedWorkload = {
   readonly tls?: MemberTls | undefined;
   /** The confirmation code of the recovery in which this member is the survivor. */
   readonly recovery?: string | undefined;
-  /** A hash of the source that its first data is restored from; undefined: it begins empty. */
+  /**
+   * A hash of the source that the member is restored from; undefined if the member begins empty.
+   */
   readonly restoreHash?: string | undefined;
   readonly isBeingDeleted: boolean;
 };
@@ -172,9 +192,9 @@ export type ObservedPod = {
   readonly lastOutput: string;
   /** How it last ended, such as `OOMKilled (exit code 137)`; '' when it never did. */
   readonly lastEnd: string;
-  /** When that was, by its node's clock. */
+  /** When the process last ended, by its node's clock. */
   readonly endedMs?: number;
-  /** Since when it has crashed at every start. Only `etcd-ts up` knows that. */
+  /** Since when the process has crashed at every start. Only `etcd-ts up` knows that. */
   readonly crashingSinceMs?: number;
   /** When the restore before its first start began; undefined unless that is unfinished. */
   readonly restoringSinceMs?: number | undefined;
@@ -182,11 +202,17 @@ export type ObservedPod = {
   readonly restoreRefusal?: RestoreRefusal | undefined;
   /** What was restored before its first start; undefined until that is done. */
   readonly restored?: RestoredStatus | undefined;
-  /** That backup's record of base/reports/protections.ts. */
+  /** The protections that the restored backup records (base/reports/protections.ts). */
   readonly restoredProtections?: string | undefined;
-  /** Whether a restart on an empty disk would found a cluster, even if the workload has settled. */
+  /**
+   * Whether a restart of this pod on an empty disk would bootstrap a new cluster. That stays true
+   * after `settle-member` has changed the workload.
+   */
   readonly isFounder: boolean;
-  /** The time of the last `refresh-instance`, or 0. Absent if it sees a changed Secret at once. */
+  /**
+   * The time of the last `refresh-instance`, or 0. Absent if the process sees a changed Secret at
+   * once.
+   */
   readonly refreshedMs?: number;
   /** Waits for `start-instance` (a pod with our scheduling gate). */
   readonly isGated: boolean;
@@ -194,7 +220,9 @@ export type ObservedPod = {
   /** When a process that is being deleted should have ended; undefined for any other. */
   readonly endsByMs: number | undefined;
   readonly nodeName: string;
-  /** As admission has stored them, so with those that the platform has added. */
+  /**
+   * The tolerations as the API server has stored them, including those that admission has added.
+   */
   readonly tolerations?: readonly V1Toleration[] | undefined;
   readonly nodeSelector?: Readonly<Record<string, string>> | undefined;
   /** The limit that its process runs under, Infinity for none. Absent unless kubelet reports it. */
@@ -209,11 +237,16 @@ export type MemberView =
       readonly kind: 'unreachable';
       readonly memberName: string;
       readonly reason: string;
-      /** Whether its port is closed. Unlike a timeout, a slow operator cannot be the cause. */
+      /**
+       * Whether the connection was refused. Unlike a timeout, that cannot be due to a slow
+       * operator.
+       */
       readonly isRefused?: boolean;
       /** The peer URLs that the member's peer port reports; undefined if that is silent too. */
       readonly peerUrls?: readonly string[] | undefined;
-      /** The public data of a member that wants a login and has no leader to grant one. */
+      /**
+       * The public data of a member that requires a login, but cannot grant one without a leader.
+       */
       readonly leaderless?: PublicReport | undefined;
     }
   /** A server of another cluster answers at the member's address; its report is ignored. */
@@ -266,23 +299,25 @@ export type MemberReport = {
   /** Alarm names raised *for this member*, such as NOSPACE. */
   readonly alarms: readonly string[];
   readonly errors: readonly string[];
-  /** It has acknowledged a snapshot, and cannot serve until that is loaded. */
+  /** Whether the member has acknowledged a snapshot, and cannot serve until it has loaded it. */
   readonly isLoading?: boolean;
-  /** undefined: a learner with a leader is not asked, and a member may answer on neither port. */
+  /**
+   * Undefined for a learner with a leader, which is not asked, and if neither port gives a list.
+   */
   readonly memberList: MemberList | undefined;
   /** How the store compares with a quorum's at one revision, during a CORRUPT alarm. */
   readonly store?: 'as-the-others' | 'alone';
   /** Whether the report was built from public data (public-reports.ts); its cluster id is 0. */
   readonly isLoginRefused?: boolean;
-  /** Whether it was built from public data only because no login is possible without a quorum. */
+  /** Whether the report was built from public data only because a login needs a quorum. */
   readonly isProbed?: boolean;
   /** Whether the member has users and no leader, so that its stream may not open. */
   readonly lacksLogin?: boolean;
   /** The last log entry by the member's metrics; Go etcd does not show it. */
   readonly logEnd?: LogEnd | undefined;
   /**
-   * The compacted revision, and since when the member has seen no compaction: the last one, or its
-   * own start. It is read only now and then, and only from a store that is filling.
+   * The compacted revision, and the time of the member's last compaction, or of its start if it has
+   * not compacted since. This is read only now and then, and only from a store that is filling.
    */
   readonly compaction?: { readonly revision: number; readonly sinceMs: number } | undefined;
 };
@@ -295,7 +330,10 @@ export type LogEnd = { readonly term: number; readonly index: number };
  */
 export type MemberList = {
   readonly isConfirmed: boolean;
-  /** Where the voters come from if the member shows no list. Names and URLs are then the operator's. */
+  /**
+   * Where the voters come from if the member shows no list. The operator then fills in names and
+   * URLs.
+   */
   readonly source?: 'metrics' | 'status';
   readonly members: readonly ListedMember[];
 };
@@ -335,7 +373,7 @@ export function findObject({ objects }: Observed, kind: string, name: string) {
   return objects.find((one) => one.kind === kind && one.name === name);
 }
 
-/** The last report of the pod's stream, also if that has broken since. */
+/** The last report on the pod's stream, even if the stream has broken since. */
 export function lastReportOf({ streams }: Observed, pod: ObservedPod | undefined) {
   return streams.find(({ podUid }) => podUid === pod?.uid)?.last;
 }

@@ -27,17 +27,23 @@ import {
 export type Steps = {
   /** Completes the input before the state is derived. */
   readonly prepare?: (input: StepInput) => StepInput;
-  /** The same, for a default that depends on what all features have prepared. */
+  /** Runs after every feature's `prepare`, for a default that depends on their results. */
   readonly applyDefaults?: (input: StepInput) => StepInput;
-  /** The first outcome of a hold is all that the pass does. Only a hold may wait for a person. */
+  /**
+   * Can suspend all other work. If a hold returns anything but `continue`, that outcome is all that
+   * the pass does. Only a hold may wait for a person.
+   */
   readonly hold?: (input: PlanInput) => StepOutcome;
   readonly subReconcilers?: readonly SubReconciler[];
   readonly requests?: readonly Requester[];
-  /** Names what keeps any wait from ending, so that a person need not await the deadline. */
+  /**
+   * Names a problem that keeps any wait from ending, so that the status reports the problem before
+   * the deadline.
+   */
   readonly blocker?: Step<Cause | undefined>;
-  /** Where two reports differ, the later one wins. */
+  /** If two reports set the same field, the later report wins. */
   readonly reports?: readonly Reporter[];
-  /** Whether the cluster waits for something that wakes no pass, and so must not rest. */
+  /** Whether the cluster waits for something that no watch reports, and so must not rest. */
   readonly polls?: (input: StepInput, status: EtcdClusterStatus) => boolean;
 };
 
@@ -53,14 +59,16 @@ const stepsOf = oncePer((features: readonly Steps[]) => ({
   reports: features.flatMap(({ reports = [] }) => reports),
 }));
 
-/** The runner writes `status`, executes the batches, and is back within `requeueAfterMs`. */
+/**
+ * The runner writes `status`, executes the batches, and runs the next pass within `requeueAfterMs`.
+ */
 export type ReconcileResult = {
-  /** A batch stops at its first failure, and the next one runs regardless. */
+  /** A batch stops at its first failure, and the next batch runs regardless. */
   readonly batches: readonly (readonly Action[])[];
   readonly actions: readonly Action[];
   readonly status: EtcdClusterStatus;
   readonly requeueAfterMs: number;
-  /** What the conditions say of the pass. */
+  /** The outcome that the conditions report for this pass. */
   readonly outcome: StepOutcome;
   readonly state: ClusterState;
 };
@@ -123,7 +131,8 @@ function working(input: PlanInput, features: readonly Steps[]): Planned {
   const unreported = planned((one) => one.isUnreported);
   const rest = planned((one) => !one.goesFirst && !one.isUnreported);
   const ruling = arbitrate(input, planAll(requests).flat());
-  // Once there are members to look after, an object that is refused holds none of them up.
+  // A step with `goesFirst` holds the operation back while it acts. If the step fails, it does so
+  // only until the cluster has formed: a refused object must not keep members from being repaired.
   const needed = first.find(
     ({ then }) => then === 'act' || (then === 'fail' && !input.state.hasFormed),
   );
@@ -131,7 +140,7 @@ function working(input: PlanInput, features: readonly Steps[]): Planned {
   const own = cause ? ({ ...cause, then: 'fail' } as const) : ruling.outcome;
   const ofSub = (then: StepOutcome['then']) => [...first, ...rest].find((one) => one.then === then);
   const ownIf = (then: StepOutcome['then']) => (own.then === then ? own : undefined);
-  // The conditions report the first of these that there is.
+  // The conditions report the first of these outcomes that exists.
   const precedence = [
     needed,
     ownIf('act'),
@@ -142,7 +151,8 @@ function working(input: PlanInput, features: readonly Steps[]): Planned {
     ofSub('fail'),
   ];
   const outcome = precedence.find((one) => one !== undefined) ?? proceed;
-  // The operation acts before the rest, while the answers that the gate has judged are fresh.
+  // The operation acts before the other sub-reconcilers, while the answers that the gate has
+  // checked are still fresh.
   return {
     ...ruling,
     outcome,

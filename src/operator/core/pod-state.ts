@@ -22,7 +22,7 @@ export function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean
     return isGone || volume.id !== workload.volumeId;
   }
   if (listed === undefined) return false;
-  // A pod on a dead node holds a deleted claim, and with it the name of the next one.
+  // A pod on a dead node keeps its deleted claim, so no new claim of that name can be created.
   if (volume?.state === 'deleting' && facts.pod !== undefined) return true;
   const hasStarted = listed.name !== '' || !listed.isLearner;
   return hasStarted && (isGone || medium === 'Memory');
@@ -30,7 +30,8 @@ export function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean
 
 /**
  * Whether the member's claim is deleted but still held by its pod. Until the pod ends, the member
- * serves with all its data and may have the last copy, so one missed answer is no loss.
+ * serves with all its data and may have the last copy, so one missed answer does not make it count
+ * as lost.
  */
 export function isOnTerminatingClaim({ pod, report, volume, workload }: MemberFacts): boolean {
   if (volume?.state !== 'deleting' || (report === undefined && !pod?.isReady)) return false;
@@ -50,8 +51,9 @@ export function endsWith({ workload, pod, report }: MemberFacts, reason: ExitRea
 }
 
 /**
- * Whether the server keeps exiting because its disk is empty or unreadable, also while it finds no
- * peer to ask. A process that has only just started again is judged by its last run.
+ * Whether the server keeps exiting because its disk is empty or unreadable. That includes a server
+ * without data that exits because no peer answers. A process that has only just restarted is judged
+ * by its previous run.
  */
 export function exitsWithoutData({ pod, report }: MemberFacts, nowMs: number): boolean {
   if (pod === undefined || report !== undefined) return false;
@@ -77,8 +79,9 @@ export function exitsAsRemoved(pod: ObservedPod, nowMs: number): boolean {
 }
 
 /**
- * Drops the lines that quote clients: the audit log, slow requests, and a first line whose start is
- * cut off. A key must neither pass for a message of the server nor reach the status.
+ * Drops the log lines that may quote clients: the audit log, slow requests, and a first line whose
+ * start is cut off. A client's key must not be mistaken for a message of the server, and must not
+ * reach the status.
  */
 function withoutRequests(output: string): string {
   const lines = output.split('\n');
@@ -90,10 +93,15 @@ function withoutRequests(output: string): string {
     .join('\n');
 }
 
-/** In a JSON or a console line. Quoted text cannot match, because its own quotes are escaped. */
+/**
+ * Matches a JSON line or a console line. Quoted text cannot match, because its quotes are escaped.
+ */
 const exitReasonPattern = new RegExp(`"${exitReasonField}": ?"(\\w+)"`);
 
-/** Why the server last exited. Nothing in its log counts but the code, and a later release's is `Other`. */
+/**
+ * Why the server last exited, judged only by the reason code in its log. A code that only a later
+ * release knows counts as `Other`.
+ */
 export function exitReasonOf({ lastOutput }: Pick<ObservedPod, 'lastOutput'>): ExitReason {
   const code = exitReasonPattern.exec(lastOutput)?.[1];
   return exitReasons.find((known) => known === code) ?? 'Other';
@@ -106,7 +114,10 @@ export function awaitsRestart(pod: ObservedPod, workload: ObservedWorkload): boo
   return pod.templateHash !== workload.templateHash || !isOfRevision;
 }
 
-/** Whether the workload's controller has seen a change that restarts this pod, and has not deleted it. */
+/**
+ * Whether the StatefulSet controller has seen a change that restarts this pod, but has not deleted
+ * the pod yet.
+ */
 export function hasOutdatedRevision(pod: ObservedPod, workload: ObservedWorkload): boolean {
   if (pod.isBeingDeleted || workload.isBeingDeleted || !workload.revision) return false;
   return pod.revision !== workload.revision;
@@ -119,7 +130,7 @@ export function notRunningReason(pod: ObservedPod): string | undefined {
   if (heldBy !== undefined) return `waiting: ${heldBy}`;
   const end = lastExitReason(pod);
   if (container.state === 'waiting') {
-    // Between two starts kubelet only says how long it waits.
+    // Between two starts, kubelet's message only gives the back-off, so the last exit is shown.
     const why = end === '' ? shortened(message, messageMax) : end;
     return `waiting: ${container.reason}${why === '' ? '' : `: ${why}`}`;
   }
@@ -146,7 +157,7 @@ export function lastExitReason(pod: ObservedPod): string {
   return said === '' ? lastEnd : said;
 }
 
-/** Node.js sizes its heap by the limit, and may give up before the kernel does. */
+/** Node.js sizes its heap by the memory limit, and may abort before the kernel kills it. */
 const heapPattern = /JavaScript heap out of memory|OOMErrorHandler/;
 
 export function isOutOfMemory({ lastEnd, lastOutput }: ObservedPod): boolean {
@@ -178,7 +189,10 @@ export function fullRestoreError(log: string): string {
 
 const aloneReason = 'it is new or has an empty volume, and waits for a member that has the data';
 
-/** The cause in the server's long refusal. Its advice is for members that are run by hand. */
+/**
+ * Extracts the cause from the server's long refusal. The advice that follows the cause is only for
+ * members that are run by hand.
+ */
 const missingLogMessage = /member \w+ has already been bootstrapped, .*(?=: bring that back)/;
 
 /** The last line of a log, or its message if the line is JSON. */
@@ -202,9 +216,9 @@ function printable(text: string): string {
 }
 
 /**
- * Detects repeated crashes. The restart count includes those of long ago, but kubelet's pause
- * before the next start grows only with crashes in a row. `etcd-ts up` pauses only briefly, and
- * counts them itself.
+ * Detects repeated crashes. The restart count is not enough, because it includes crashes of long
+ * ago. Kubelet's back-off, however, grows only with crashes in a row. `etcd-ts up` pauses only
+ * briefly, and reports `crashingSinceMs` instead.
  */
 export function isCrashLooping(pod: ObservedPod, nowMs: number): boolean {
   const { container, restartCount, endedMs = nowMs, crashingSinceMs = nowMs } = pod;
@@ -259,7 +273,10 @@ export function mayHaveServed(pod: ObservedPod): boolean {
   );
 }
 
-/** A pod on a dead node never ends. Once it is overdue and silent, it is not waited for. */
+/**
+ * Whether the member has a workload, or a pod that may still run. A pod on a dead node never ends,
+ * so it no longer counts once it is past its grace period and silent.
+ */
 export function isRunning({ workload, pod, report }: MemberFacts, nowMs: number): boolean {
   if (workload !== undefined) return true;
   return pod !== undefined && (report !== undefined || !isStuckTerminating(pod, nowMs));

@@ -1,17 +1,18 @@
 /**
  * The order of the features' steps, where it matters. Sub-reconcilers are executed in this order,
- * and the conditions name the first that acts. Among requests of one rank (operations/request.ts)
- * the first gets the turn, and among blockers the first is reported. Within a row, the order of
- * the features in reconcile.ts decides.
+ * and the conditions name the first that acts. Among requests of the same rank
+ * (operations/request.ts), the first request runs. Among blockers, the first is reported. Steps
+ * with the same `order` follow the order of the features in reconcile.ts.
  */
 const precedence = [
-  // The step ends an outage, or nothing else can work before it.
+  // The step ends an outage, or no other step can work until it is done.
   'First',
-  // A new template may be what a failed member lacks, and costs less than a new member.
+  // A new template may fix a failed member, and costs less than replacing the member.
   'Template',
   // Data is kept or adopted before anything could delete it, or start empty in its place.
   'Data',
-  // A member on a dead node is rebuilt after one without data, because the node may return.
+  // A member on a dead node is rebuilt later than a member without data, because the node may
+  // return.
   'Node',
   // Services and policies exist before the pods that they expose or protect.
   'Network',
@@ -19,16 +20,17 @@ const precedence = [
   'Certificates',
   // The pod of a trial restore needs those selectors, policies and certificates.
   'Objects',
-  // A pod that is held back may be what the quorum lacks.
+  // A pod that its scheduling gate holds back may be what the quorum lacks.
   'Pods',
   'Default',
-  // These members still serve, so they leave after those that a person or a deleted claim removes.
+  // These members still serve, so they leave after the members that must go because a person has
+  // asked for it or has deleted their claim.
   'Leaving',
   // Volumes change slowly, and must not hide the other work in the conditions.
   'Volumes',
-  // The cluster is as specified without these.
+  // The cluster matches its spec even without these steps.
   'Optional',
-  // A restore needs no quorum, so the wait for its trial comes before the wait for one.
+  // A restore needs no quorum, so the wait for its trial is reported before the wait for a quorum.
   'Trial',
   // An unhealthy member may be the cause of the waits and refusals below.
   'Health',

@@ -53,17 +53,21 @@ export const sentences = {
 } satisfies Record<string, Sentence>;
 
 export type Problem = {
-  /** The sentences of the last two depend on the node and on the pod's state. */
+  /**
+   * `Node` and `NotRunning` have no fixed sentence: it depends on the node and on the pod's state.
+   */
   readonly kind: keyof typeof sentences | 'Node' | 'NotRunning';
-  /** The node's name, the number of entries or the finding that its sentence has. */
+  /** The value in the sentence: a node's name, a number of entries, or a finding of damage. */
   readonly detail?: string | number | undefined;
 };
 
 export type NodeProblem = {
   readonly kind: 'Silent' | 'NoReadyNode' | 'AntiAffinity';
-  /** Its silent node, or the last to fall silent of those that reach its volume. */
+  /**
+   * The member's silent node or, among the nodes that reach its volume, the last to fall silent.
+   */
   readonly node?: ObservedNode | undefined;
-  /** The pod whose anti-affinity keeps it off the nodes. */
+  /** The pod whose anti-affinity keeps the member's pod from being scheduled. */
   readonly rival?: ObservedPod;
 };
 

@@ -45,7 +45,9 @@ const reportReadiness: Reporter = (input, outcome, soFar) => {
 };
 
 const late = 'DeadlineExceeded';
-/** Work that leaves a ready cluster ready, unless its manifest has changed. */
+/**
+ * The reasons of work during which a ready cluster stays Ready, unless its manifest has changed.
+ */
 const routine = [
   ...['Defragmenting', 'TrackingVolumes', 'ExpandingVolumes', 'ApplyingServices'],
   ...['IssuingCertificates', 'ChangingAccess', 'HoldingRestarts', 'Paused'],
@@ -54,7 +56,10 @@ const routine = [
 /** These warn of certificates that are still valid. */
 const warnings = ['Expiring', 'RenewalFailed'];
 
-/** Only a person can end a lockout, and it may be the cause of any other stall but a lost quorum. */
+/**
+ * Reports the cluster as Stalled while etcd refuses the operator's login. Only a person can end
+ * that lockout, and it may be the cause of any other stall except a lost quorum.
+ */
 function withLockout(
   [kstatus, cause]: [KstatusType | undefined, Cause],
   status: EtcdClusterStatus,
@@ -65,10 +70,13 @@ function withLockout(
   return ['Stalled', { reason: cause.reason, message: `${auth.message}; also, ${cause.message}` }];
 }
 
-/** Reasons of TLSReady and AuthReady that no wait ends. A missing Secret may be on its way. */
+/**
+ * Reasons of TLSReady and AuthReady that waiting does not fix. A missing Secret is not among them,
+ * because it may still be created.
+ */
 const blocking = ['NotPermitted', 'NameTaken', 'SecretInvalid', 'NoLogins'];
 const notFollowing = ['ReplicaStopped', 'SourceReplaced', 'SourceRemoved'];
-/** The same, unless cert-manager may be about to issue another certificate. */
+/** Waiting does not fix these either, unless cert-manager is about to issue another certificate. */
 const badCertificate = [
   ...['SecretIncomplete', 'KeyMismatch', 'Expired', 'WrongUsage', 'NamesMissing'],
   ...['UnknownAuthority', 'NoAuthority', 'AuthorityWithdrawn'],
@@ -80,7 +88,10 @@ function needsPerson({ spec: { tls } }: EtcdCluster, { reason }: Cause): boolean
   return blocking.includes(reason) || (badCertificate.includes(reason) && !isManaged);
 }
 
-/** Operations that only wait for a member. The others may still replace it, or roll it back. */
+/**
+ * Operations that only wait for a failed member. Other operations may still replace the member, or
+ * roll it back.
+ */
 const waiting = ['Repair', 'Bootstrap', 'Scale'];
 
 function kstatusOf(
@@ -91,7 +102,8 @@ function kstatusOf(
   const { cluster, nowMs } = input;
   const { reason, message = '' } = status.update ?? {};
   if (outcome.then === 'fail') {
-    // Alone, a refusal of the last good template would read as one of the spec.
+    // Both messages are shown, or a refusal of the last good template would read as a refusal of
+    // the spec.
     const both = reason === 'RollbackBlocked' && outcome.reason !== reason;
     return ['Stalled', both ? { reason, message: `${outcome.message}; ${message}` } : outcome];
   }
@@ -131,7 +143,8 @@ function kstatusOf(
       { reason: 'ClusterReady', message: 'the cluster is serving and matches its spec' },
     ];
   if (haltReasonOf(cluster) === 'Paused') return [undefined, cause];
-  // No operation has a deadline for a full store or a missing Secret. A fence is meant to last.
+  // No operation sets a deadline for a full store or a missing Secret, so the age of the condition
+  // decides. A fenced member is no stall, because a fence is meant to last.
   const isIdle = outcome.then === 'continue' && before?.reason === cause.reason;
   const isLate = nowMs - Date.parse(cause.lastTransitionTime) >= reconcileLimits.phaseMsMax;
   const isStalled =
@@ -145,7 +158,7 @@ function overdueOf({ operation }: EtcdClusterStatus, nowMs: number): string | un
   return `${kind}${member ? ` of ${member}` : ''} is overdue: ${message}`;
 }
 
-/** The core's own steps. They follow the features, because they sum up what those have said. */
+/** The core's own steps. They come after the features' steps, because they sum up those reports. */
 export const summary: Steps = {
   hold: haltReconcile,
   requests: [awaitHealth, refuseImage],

@@ -5,7 +5,10 @@ import { type Action, describeAction, type PlatformAction } from './action.ts';
 import { type RefusedWrite, recentRefusals } from './observed/admission.ts';
 import { type Decision, fail, type PlanInput, type StepInput, type StepOutcome } from './step.ts';
 
-/** Writes are tried again in every pass, in case the blocker has gone. */
+/**
+ * Turns an outcome into a failure if its actions are known to be refused. The writes are still
+ * retried in every pass, in case the cause has gone.
+ */
 export function withKnownRefusals(
   { cluster, observed, state }: PlanInput,
   outcome: StepOutcome,

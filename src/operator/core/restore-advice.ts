@@ -14,7 +14,7 @@ import {
   snapshotOf,
 } from './stored-histories.ts';
 
-/** A stored copy of data, and the flags of `kubectl etcd restore` that take it. */
+/** A stored copy of the data, and the flags of `kubectl etcd restore` that select it. */
 type Copy = {
   /** Such as `EtcdBackup nightly-29450000`. */
   readonly name: string;
@@ -22,12 +22,13 @@ type Copy = {
   readonly flags: readonly string[];
 };
 
-/** A status is no place for a whole catalog. */
+/** The status is too small for a list of all backups. */
 const SUGGESTIONS_MAX = 4;
 
 /**
- * The first loses least. Further ones are other histories that only a person can rule out. Empty if
- * no existing EtcdBackup or schedule leads to a backup.
+ * Returns the restores to suggest. The first loses the least data. The others restore other
+ * histories, which only a person can rule out. Empty if no existing EtcdBackup or schedule leads to
+ * a backup.
  */
 export function restoreSuggestions(input: StepInput): readonly Suggestion[] {
   const { cluster, observed, settings } = input;
@@ -35,7 +36,7 @@ export function restoreSuggestions(input: StepInput): readonly Suggestion[] {
   const clusterID = cluster.status?.clusterID ?? '';
   const own = ownCopies(found, clusterID);
   const copies = own.length > 0 ? own : [...startingPoint(input, found), ...otherCopies(found)];
-  // A cluster that was never written to has nothing to lose.
+  // A history that was never written to has no data worth restoring, so it comes last.
   const isEmpty = ({ history }: Copy) => Number(history.revision <= 1);
   return [...copies, ...predecessorCopies(found, clusterID)]
     .toSorted((a, b) => isEmpty(a) - isEmpty(b))
@@ -47,9 +48,9 @@ export function restoreSuggestions(input: StepInput): readonly Suggestion[] {
 }
 
 /**
- * The furthest copy of each schedule, and the furthest EtcdBackup, that continue the cluster's
- * present data; the highest revision first. An earlier history of the same cluster ID, as from
- * before its volumes were reverted, has other writes under the same revisions.
+ * The copies of the cluster's present history, the highest revision first: the newest copy of each
+ * schedule, and the newest EtcdBackup. An earlier history with the same cluster ID, such as from
+ * before the volumes were reverted, is left out. It has other writes under the same revisions.
  */
 export function backupsOfOwnHistory({ cluster, observed }: StepInput): readonly Copy[] {
   const found = observed.backups ?? { backups: [], schedules: [] };
@@ -76,7 +77,9 @@ export function backupsOfOwnHistory({ cluster, observed }: StepInput): readonly 
   return [...streamed, ...saved.slice(0, 1)].sort(byRevision).slice(0, SUGGESTIONS_MAX);
 }
 
-/** For a cluster with `spec.replica`. `discarded` says what is given up. */
+/**
+ * Suggests seeding a replica again from its source. `discarded` names the data that is given up.
+ */
 export function reseedRemedy({ cluster, settings }: StepInput, discarded: string): Suggestion {
   const action = `To replace ${discarded} with a new copy of the source`;
   const isFollowing = replicaStatusOf(cluster)?.role === 'Replica';
@@ -102,7 +105,10 @@ export function predecessorCopies(found: ObservedBackups, clusterID: string): re
   });
 }
 
-/** `--latest` takes a schedule's newest snapshot and its stream, so a snapshot must beat both. */
+/**
+ * The newest copies of this cluster. `--latest` restores a schedule's newest snapshot with its
+ * streamed changes, so a single EtcdBackup is suggested only if it is newer than both.
+ */
 function ownCopies(found: ObservedBackups, clusterID: string): readonly Copy[] {
   const byTime = found.schedules
     .map((schedule) => {
@@ -177,7 +183,10 @@ function keyFlag(isEncrypted: boolean): readonly string[] {
   return isEncrypted ? ['--identity-secret', 'SECRET'] : [];
 }
 
-/** Orders copies of one cluster ID. Its revision can fall, as in a quorum recovery, so time decides. */
+/**
+ * Orders the copies of one cluster ID, the newest first. The time decides, because a cluster's
+ * revision can fall, as in a quorum recovery.
+ */
 function furthestFirst(a: Copy | undefined, b: Copy | undefined): number {
   if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined);
   return a.history.revision === b.history.revision ? 0 : timeOf(b) - timeOf(a);

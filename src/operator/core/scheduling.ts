@@ -19,8 +19,9 @@ import type { StepInput } from './step.ts';
 export const cordonKey = 'node.kubernetes.io/unschedulable';
 
 /**
- * The rules of a member's next pod: the manifest's, and those that admission has added to the
- * present pods. GKE adds tolerations for its Arm nodes, and OpenShift a project's node selector.
+ * The scheduling rules of a member's next pod: the manifest's rules, and those that admission has
+ * added to the present pods. For example, GKE adds tolerations for its Arm nodes, and OpenShift
+ * adds a project's node selector.
  */
 const nextPodRules = oncePer(({ cluster, observed }: StepInput) => {
   const { spec } = cluster.spec.podTemplate;
@@ -42,14 +43,17 @@ const nextPodRules = oncePer(({ cluster, observed }: StepInput) => {
   return { tolerations, nodeSelector, terms: required?.nodeSelectorTerms ?? [] };
 });
 
-/** Whether a member's pod may be scheduled there. Capacity and pod affinities are not known. */
+/** Whether a member's pod may be scheduled on the node. Capacity and pod affinities are ignored. */
 export function isEligible(input: StepInput, node: ObservedNode): boolean {
   return (
     node.silentSinceMs === undefined && !isCordonedOrTainted(input, node) && isSelected(input, node)
   );
 }
 
-/** Whether the node is cordoned, or has another taint that members do not tolerate, as autoscalers set. */
+/**
+ * Whether the node is cordoned, or has another taint that members do not tolerate, such as an
+ * autoscaler's.
+ */
 export function isCordonedOrTainted(input: StepInput, node: ObservedNode): boolean {
   return (
     node.taints.some(({ key }) => key === cordonKey) || untoleratedTaints(input, node).length > 0
@@ -86,7 +90,8 @@ export type SchedulingBlocker = { readonly nodeName: string } & (
 
 /**
  * Says why a member that may vote would stay down after a restart: no node that reaches its volume
- * takes its next pod. Nodes and volumes that the operator may not read hold nothing up.
+ * would take its next pod. If the operator may not read the nodes or the volume, nothing blocks the
+ * restart.
  */
 export function reschedulingBlocker(
   input: StepInput,
@@ -110,7 +115,8 @@ export function reschedulingBlocker(
     !others.some((pod) => hasAntiAffinityConflict(input, pod, node));
   if (takesPod(present) || [...(observed.nodes?.values() ?? [])].some(takesPod)) return undefined;
   const nodeName = present.name;
-  // A taint that the present pod tolerates bars the next one only because the template has changed.
+  // If the present pod tolerates a taint, the taint bars the next pod only because the template has
+  // changed.
   const keys = untoleratedTaints(input, present)
     .filter((taint) => !tolerates(pod.tolerations ?? [], taint))
     .map(({ key }) => key);
@@ -121,7 +127,10 @@ export function reschedulingBlocker(
     : { nodeName, cause: 'Taint', key };
 }
 
-/** Whether a required anti-affinity, the pod's or that of `template`, keeps others off `node`. */
+/**
+ * Whether a required anti-affinity keeps other members off `node`. The rule is taken from
+ * `template` if that is given, and otherwise from the pod's own template.
+ */
 export function hasAntiAffinityConflict(
   { cluster, observed }: StepInput,
   { memberName, nodeName }: ObservedPod,
@@ -160,7 +169,10 @@ export function matchesLabels(
   );
 }
 
-/** No two members have the same value of these. Each has its own StatefulSet, and the index 0. */
+/**
+ * No two members have the same value for these labels. The pod index is not among them: each member
+ * has its own StatefulSet, so every index is 0.
+ */
 const labelsOfOnePod = [
   labelKeys.member,
   'controller-revision-hash',
@@ -168,7 +180,10 @@ const labelsOfOnePod = [
 ];
 const podIndexLabel = 'apps.kubernetes.io/pod-index';
 
-/** Of a namespace's labels only its name is known, so a selector that asks for others misses it. */
+/**
+ * The operator knows only the name label of a namespace. A selector that asks for other labels
+ * counts as not matching.
+ */
 export function coversNamespace(
   {
     namespaces = [],

@@ -17,22 +17,23 @@ import type { NodeProblem, Problem } from './problem-kinds.ts';
 
 /** A managed member's identity. The URLs use http here; the real scheme follows the TLS stage. */
 export type MemberIdentity = MemberAddress & {
-  /** Orders the members, and decides nothing else. */
+  /** Used only to order the members. */
   readonly ordinal: number;
   readonly workloadName: string;
 };
 
 /**
  * The observations joined by member (list entry, process, report), with the verdicts that all steps
- * share. Every pass rebuilds it from scratch.
+ * share. Every pass rebuilds this state from scratch.
  */
 export type ClusterState = {
   readonly lifecycle: Lifecycle;
   /** A takeover may go on in any part of the lifecycle. */
   readonly takeover: TakeoverPhase;
   /**
-   * Whether a quorum has ever existed, as shown by a leader or its entries, the recorded cluster
-   * id, a joining member or an adopted volume. From then on no member starts with state `new`.
+   * Whether the cluster has ever had a quorum. The evidence is a leader, entries that a leader has
+   * committed, the recorded cluster id, a joining member or an adopted volume. From then on no
+   * member starts with the state `new`.
    */
   readonly hasFormed: boolean;
   /** The conflicting ids if members and status disagree on the cluster id. */
@@ -43,7 +44,7 @@ export type ClusterState = {
   readonly list: readonly ListedMember[] | undefined;
   /** Whether there is no leader at the moment, but enough members to elect one. */
   readonly isElecting: boolean;
-  /** Whether ready pods show a quorum that does not answer the operator. */
+  /** Whether ready pods show that there is a quorum, although it does not answer the operator. */
   readonly isUnseen: boolean;
   readonly members: readonly MemberState[];
   readonly leader: MemberState | undefined;
@@ -68,7 +69,7 @@ export type MemberFacts = {
   readonly name: string;
   /** Its entry in a confirmed membership. */
   readonly listed: ListedMember | undefined;
-  /** Its entry in any membership, also in a local one. */
+  /** Its entry in the membership, even if no quorum has confirmed that. */
   readonly entry: ListedMember | undefined;
   readonly workload: ObservedWorkload | undefined;
   readonly volume: ObservedVolume | undefined;
@@ -79,7 +80,7 @@ export type MemberFacts = {
   readonly identity: MemberIdentity | undefined;
   /** Set for a foreign member that is being taken over. */
   readonly old: ObservedOldMember | undefined;
-  /** Whether a quorum no longer lists it, so that its workload and volume go. */
+  /** Whether a quorum no longer lists the member, so that its workload and volume are left over. */
   readonly isRemoved: boolean;
   /** The last log entry, committed or not; undefined if neither stream nor metrics show it. */
   readonly logEnd: LogEnd | undefined;
@@ -97,19 +98,19 @@ export type MemberFacts = {
 
 export type Tristate = 'yes' | 'no' | 'unknown';
 
-/** The one judgement of a member, which all steps share. member-reason.ts puts it into words. */
+/** The judgement of a member that all steps share. member-reason.ts puts it into words. */
 export type Verdict = {
-  /** The member's status explains the states and the causes. */
+  /** The schema of the member's status explains the states and the causes. */
   readonly state: NonNullable<MemberStatus['state']>;
   readonly cause: MemberStatus['cause'];
   readonly sinceMs: number;
-  /** The first condition of health that it fails; undefined if it is healthy. */
+  /** The first health check that the member fails; undefined if it is healthy. */
   readonly problem: Problem | undefined;
-  /** Why it waits for a node. A member that has lost its data may have this too. */
+  /** Why the member waits for a node. This may also be set for a member that has lost its data. */
   readonly nodeProblem: NodeProblem | undefined;
   /** Whether it takes part in elections and commits now. */
   readonly votes: Tristate;
-  /** Whether it has a copy of the data that the cluster could go on with. */
+  /** Whether it has a copy of the data from which the cluster could continue. */
   readonly hasData: Tristate;
 };
 
@@ -122,7 +123,7 @@ export function isLost({ verdict }: MemberState): boolean {
   return verdict.state === 'Lost';
 }
 
-/** Whether the member follows and votes like a healthy one, and has only a damaged store. */
+/** Whether the member follows and votes normally, and its only problem is a damaged store. */
 export function isOnlyDamaged({ verdict }: MemberState): boolean {
   return verdict.problem?.kind === 'Damaged';
 }
@@ -144,7 +145,10 @@ export function ownMembers(state: ClusterState): readonly MemberState[] {
   );
 }
 
-/** The listed members that are removed when they fail: ours, and the old ones of a takeover. */
+/**
+ * The listed members that the operator removes when they fail: its own members, and the old members
+ * of a takeover.
+ */
 export function managedMembers(state: ClusterState): readonly MemberState[] {
   return state.members.filter(({ listed, identity, old }) => listed && (identity ?? old));
 }
@@ -174,7 +178,7 @@ export function isServing({ verdict, pod }: MemberState): boolean {
   return verdict.state === 'Healthy' || pod?.isReady === true;
 }
 
-/** The first member by rank, and within a rank from the highest ordinal down. */
+/** The member with the highest rank. Among equal ranks, the member with the highest ordinal. */
 export function firstBy(
   members: readonly MemberState[],
   rank: (member: MemberState) => number,
@@ -194,7 +198,10 @@ export function haltReasonOf({ metadata }: EtcdCluster): 'Deleting' | 'Paused' |
   return metadata.annotations[reconcileAnnotation] === 'disabled' ? 'Paused' : undefined;
 }
 
-/** The members that the operator runs or would run. Without a quorum that is all with a trace. */
+/**
+ * The members that the operator runs or would run. Without a quorum, these are all members that
+ * have a workload, pod or volume and are not lost.
+ */
 export function keptMembers({ members }: ClusterState): readonly MemberState[] {
   return members.filter((one) => one.identity && !one.isRemoved && !isLost(one));
 }

@@ -75,7 +75,7 @@ export function computeStatus(
   return { status: status as EtcdClusterStatus, events, isUrgent };
 }
 
-/** Each remedy once, although several conditions may carry it. */
+/** Lists each remedy once, although several conditions may carry it. */
 function listed({ metadata }: EtcdCluster, all: readonly Remedy[]): EtcdClusterStatus['remedies'] {
   if (all.length === 0) return undefined;
   const keyOf = ({ cause, member, action, command }: Remedy) =>
@@ -97,7 +97,7 @@ const defaults = clusterStatus.parse({}) as EtcdClusterStatus;
 export type Blocker = Cause & {
   /** Whether the blocker clears by itself soon. Otherwise an event alerts the user. */
   readonly isPassing: boolean;
-  /** What helps if it does not clear in time. */
+  /** The remedies to suggest if the blocker does not clear in time. */
   readonly ifOverdue?: readonly Suggestion[];
 };
 
@@ -204,7 +204,7 @@ function notices({ cluster }: PlanInput, outcome: StepOutcome): readonly Action[
   const { metadata, status, warnings } = cluster;
   const before = conditionIn(status, 'Progressing');
   const isNewGeneration = status?.observedGeneration !== metadata.generation;
-  // A field that the API server drops adds a warning without a new generation.
+  // A field that the API server drops adds a warning, although the generation does not change.
   const found = warnings
     .filter(
       (text) => !metadata.isBeingDeleted && (isNewGeneration || !status.warnings.includes(text)),

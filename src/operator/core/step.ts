@@ -20,7 +20,7 @@ export interface StepInput {
   readonly observed: Observed;
   readonly nowMs: number;
   readonly settings: ReconcileSettings;
-  /** Added by the upgrades feature, once a template has run well. */
+  /** Added by the upgrades feature, once the status records a last good template. */
   readonly requestedUpdate?: RequestedUpdate;
 }
 
@@ -28,11 +28,13 @@ export interface StepInput {
 export type PlanInput = StepInput & { readonly state: ClusterState };
 
 export type ReconcileSettings = {
-  /** `repository:tag` of the operator's own image: one image holds both programs. */
+  /**
+   * The operator's own image, as `repository:tag`. It also has the server, so members can run it.
+   */
   readonly defaultImage: string;
   /** True for `up`, whose members run this program whatever their image. */
   readonly ignoresImages?: true;
-  /** false: `up --no-failover`, or the operator's `--fast-failover=false`. */
+  /** False with `up --no-failover`, or with the operator's `--fast-failover=false`. */
   readonly fastFailover: boolean;
   readonly addresses: MemberAddresses;
   readonly advice: Advice;
@@ -47,7 +49,9 @@ export type ReconcileSettings = {
   readonly secretSyncMs?: number;
   /** Where the operator's pods run; undefined outside Kubernetes. */
   readonly operatorNamespace?: string;
-  /** Whether it runs in a pod there. No NetworkPolicy could admit an operator from outside. */
+  /**
+   * Whether the operator itself runs in a pod. If it runs outside, no NetworkPolicy can admit it.
+   */
   readonly runsInPod?: boolean;
 };
 
@@ -62,11 +66,11 @@ export type MemberAddresses = {
 export type Advice = {
   annotate(cluster: EtcdCluster, key: string, value: string): string;
   removeAnnotation(cluster: EtcdCluster, key: string): string;
-  /** Only for a change that no single field makes. */
+  /** Opens the manifest in an editor. Use this only if no single field makes the change. */
   edit(cluster: EtcdCluster): string;
-  /** Sets these fields of the spec; null removes one. */
+  /** Sets these fields of the spec. A null value removes the field. */
   patch(cluster: EtcdCluster, spec: object): string;
-  /** Runs a command of etcdctl as root, on any member or on that one. */
+  /** Runs an etcdctl command as root, on `member` if that is given, and otherwise on any member. */
   etcdctl(cluster: EtcdCluster, words: string, member?: string): string;
   /** Shows what fills the store. */
   top(cluster: EtcdCluster): string;
@@ -79,7 +83,7 @@ export type Advice = {
   /** Restores in place from `spec.bootstrap.restore`, with these fields added. */
   restoreBootstrapSource(cluster: EtcdCluster, fields: object): string;
   createSecret(cluster: EtcdCluster, name: string, key: string): string;
-  /** Gives root the password of its Secret, and first makes one that is missing. */
+  /** Gives root the password in its Secret. If the Secret is missing, it is created first. */
   resetRoot(cluster: EtcdCluster, isSecretMissing: boolean): string;
   /** Takes a volume away from its member and keeps its data. */
   retainVolume(cluster: EtcdCluster, volumeName: string): string;
@@ -99,13 +103,13 @@ export type Decision =
   | { readonly then: 'act'; readonly reason: Reason; readonly actions: readonly Action[] }
   | Failure;
 
-/** Blocked until a user changes something. Every pass still tries `retries`. */
+/** The step is blocked until a user changes something. Every pass still executes `retries`. */
 type Failure = Cause & { readonly then: 'fail'; readonly retries?: readonly Action[] };
 
-/** `ms` is the time until the next look. */
+/** `ms` is the time until the next pass. */
 type Wait = Cause & { readonly then: 'wait'; readonly ms: number; readonly isBlocked?: true };
 
-/** A sub-reconciler has no deadline in the status, so it may wait only until a time that it names. */
+/** A sub-reconciler has no deadline in the status, so each of its waits must name when it ends. */
 export type SubReconcilerOutcome = Decision | (Wait & { readonly untilMs: number });
 
 export const proceed: Decision = { then: 'continue' };
@@ -124,12 +128,12 @@ export function waitFor(
   return { then: 'wait', ms, reason, message };
 }
 
-/** The operation waits for something that another one may have to fix, and lets that one run. */
+/** The operation waits for something that another operation may have to fix, and lets that run. */
 export function blockedBy(reason: Reason, message: string): Wait {
   return { ...waitFor(reason, message), isBlocked: true };
 }
 
-/** Undefined once the time has come. */
+/** Waits until `untilMs`. Returns undefined once that time has come. */
 export function pauseUntil(
   { nowMs }: StepInput,
   untilMs: number,
@@ -139,16 +143,22 @@ export function pauseUntil(
   return ms > 0 ? { ...waitFor(reason, message, ms), untilMs } : undefined;
 }
 
-/** The message says what to change in the spec. For any other remedy, wrap it in `withRemedies`. */
+/**
+ * A failure whose message says what to change in the spec. To suggest any other remedy, wrap the
+ * result in `withRemedies`.
+ */
 export function fail(reason: Reason, message: string, retries?: readonly Action[]): Failure {
   return { then: 'fail', reason, message, ...(retries && { retries }) };
 }
 
-/** What a step can demand of the cluster. It is skipped while one of its needs is not met. */
+/** What a step can require of the cluster. A step is skipped while any of its needs is not met. */
 const needs = {
   formed: ({ state }) => state.hasFormed,
   unformed: ({ state }) => !state.hasFormed,
-  /** A quorum of one cluster has just confirmed the member list, and the status has its id. */
+  /**
+   * A quorum has just confirmed the member list, all members report the same cluster ID, and the
+   * status has recorded that ID.
+   */
   quorum: ({ cluster, state }) =>
     hasQuorum(state) &&
     !state.clusterIdConflict &&
@@ -169,10 +179,15 @@ export function meetsPreconditions(input: PlanInput, ...wanted: readonly Precond
   return wanted.every((need) => needs[need](input));
 }
 
-/** A part of a feature that plans, with its place in the order and where it runs. */
+/**
+ * A planning function of a feature, with its place in the order and the conditions for running it.
+ */
 export type Step<Result> = StepOptions & { readonly plan: (input: PlanInput) => Result };
 
-/** Without these a step runs everywhere. The arbiter holds requests back, but no sub-reconciler. */
+/**
+ * A step without these options runs in every pass. The arbiter may still hold a request back, but
+ * never a sub-reconciler.
+ */
 export type StepOptions = Ordered & {
   readonly during?: Lifecycle;
   readonly notDuring?: Lifecycle;
@@ -187,9 +202,9 @@ export function mayRun(input: PlanInput, { during, notDuring, needs = [] }: Step
 
 /** Work that disturbs no member, and so runs beside any operation. */
 export type SubReconciler = Step<SubReconcilerOutcome> & {
-  /** Whether operations rely on it, so that none acts in a pass in which it does. */
+  /** Whether operations rely on this step. No operation acts in a pass in which this step acts. */
   readonly goesFirst?: true;
-  /** Whether the conditions leave it out, so that no wait for them depends on it. */
+  /** Whether the conditions ignore this step, so that waiting for `Ready` does not depend on it. */
   readonly isUnreported?: true;
 };
 
@@ -200,7 +215,7 @@ export function subReconciler(
   return { ...options, plan };
 }
 
-/** Adds to the status. `outcome` sums the pass up, and `actions` is all that it does. */
+/** Adds to the status. `outcome` sums up the pass, and `actions` are all actions of the pass. */
 export type Reporter = (
   input: PlanInput,
   outcome: StepOutcome,
@@ -210,14 +225,14 @@ export type Reporter = (
 
 export type Report = {
   readonly status?: Partial<EtcdClusterStatus>;
-  /** Each replaces an earlier one of its type. */
+  /** Each replaces an earlier condition of the same type. */
   readonly conditions?: readonly (BareCondition | undefined)[];
   readonly warnings?: readonly Warning[];
-  /** Those that no condition carries. */
+  /** The remedies that no condition carries. */
   readonly remedies?: readonly Remedy[];
-  /** Events about a state and not an action; each is due once, when the state begins. */
+  /** Events about a state instead of an action. Return each only once, when the state begins. */
   readonly events?: readonly Action[];
-  /** Whether this status lets a step go on, so that the next pass is due at once. */
+  /** Whether a step waits for this status to be recorded, so that the next pass is due at once. */
   readonly isUrgent?: boolean;
 };
 

@@ -1,6 +1,6 @@
 /**
- * What a backup destination holds. The operator never opens one, so it relies on the reports of the
- * pods that write there.
+ * What a backup destination holds. The operator never opens a destination, so it relies on the
+ * reports of the pods that write there.
  */
 
 import type { HistorySummary } from '../../base/reports/history-summary.ts';
@@ -12,7 +12,10 @@ import type { ObservedBackups } from './observed/backup.ts';
 
 type Report = readonly HistorySummary[];
 
-/** From the latest report, newest first. An ID is empty if a stored status lacks it. */
+/**
+ * The destination's histories according to the latest report, newest first. A history's ID is empty
+ * if the stored status lacks it.
+ */
 export function historiesAt(
   destination: BackupDestination,
   { backups, schedules }: ObservedBackups,
@@ -33,24 +36,29 @@ function newestOf(reports: readonly Report[]): Report | undefined {
   return reports.filter(({ length }) => length > 0).sort((a, b) => lastMs(b) - lastMs(a))[0];
 }
 
-/** A backup's own figures, in the form of a history that ends with it. */
+/** Describes a single backup as a history that ends with that backup. */
 export function snapshotOf({ status }: EtcdBackup): readonly [HistorySummary] {
   const { history: id = '', clusterID = '', revision = 0, savedTime: time = '' } = status ?? {};
   return [{ id, clusterID, began: 'unknown', revision, time }];
 }
 
-/** The histories that `--latest` chooses among for a cluster. More than one needs a decision. */
+/**
+ * The histories of a cluster from which `--latest` chooses. If there are several, a person must
+ * decide.
+ */
 export function currentHistories(all: Report, clusterID: string): Report {
   const own = all.filter((one) => one.clusterID === clusterID);
   const current = own.filter(({ isGivenUp }) => !isGivenUp);
-  // A drill that backs up to the same destination seems to replace an idle cluster.
+  // A restore drill that backs up to the same destination makes an idle cluster look replaced. So
+  // if all histories are given up, the newest still counts.
   return current.length > 0 ? current : own.slice(0, 1);
 }
 
 /**
- * If this history began empty: the other clusters' data that it may have been meant to continue.
- * The one that was continued last comes first, whether it is the original or a restored one. A
- * history of another site follows all of this one's, because a drill may outlive production.
+ * For a history that began empty, returns the histories of other clusters that it may have been
+ * meant to continue. The history that was written last comes first, whether it is the original or a
+ * restored copy. Histories of other sites come after those of this site, because a restore drill
+ * may outlive production.
  */
 export function predecessorsOf(all: Report, history: HistorySummary): Report {
   if (history.began !== 'founded') return [];

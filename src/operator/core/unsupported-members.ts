@@ -1,6 +1,6 @@
 /**
- * The operator supports members from 0.9 on. It may misjudge an earlier one, so it withholds the
- * steps that give data up, and names the upgrade. All other work goes on.
+ * The operator supports members from 0.9 on. It may misjudge an earlier member, so it withholds the
+ * steps that give data up, and suggests the upgrade. All other work goes on.
  */
 
 import type { Suggestion } from '../api/cluster/remedies.ts';
@@ -25,7 +25,7 @@ export function isUnsupportedImage(input: PlanInput, image: string): boolean {
   return reported !== undefined && releaseIn(reported) < releaseMin;
 }
 
-/** A volume without a workload has no image, and neither has a Go member of a takeover. */
+/** Only workloads count. A volume alone has no image, and neither has a Go member of a takeover. */
 const problemOf = oncePer((input: PlanInput): string | undefined => {
   const images = input.state.members.flatMap(({ workload, isRemoved }) =>
     workload && !isRemoved && isUnsupportedImage(input, workload.image) ? workload.image : [],
@@ -54,8 +54,9 @@ export function upgradeRemedy(input: PlanInput, more: object = {}): Suggestion {
 }
 
 /**
- * Takes the place of a member's rebuild or removal. Both resume once the upgrade is asked for,
- * because an update waits for a failed member to leave, and replaces members that are in memory.
+ * The failure that replaces the rebuild or removal of a member while members are unsupported. Both
+ * resume once the manifest asks for the upgrade, because an update waits for a failed member to
+ * leave, and replaces in-memory members.
  */
 export function withheldRemoval(
   input: PlanInput,

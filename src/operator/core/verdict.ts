@@ -1,4 +1,4 @@
-/** Gives each member its one verdict. */
+/** Gives each member its verdict, which all steps share. */
 
 import { defaultUpdateStrategy } from '../api/cluster/upgrades.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
@@ -72,11 +72,14 @@ function symptomOf({ observed }: StepInput, member: MemberFacts, problem?: Probl
   if (report !== undefined) return { state: 'Unready', cause };
   const mayServe = !(identity ?? member.old) || live?.isReady;
   if (mayServe) return { state: 'Unseen', cause: 'Network' };
-  // An open stream shows that it has started, also if an answer is missed and kubelet is late.
+  // An open stream shows that the member has started, even if it missed a call and kubelet is late.
   return { state: member.logEnd === undefined ? 'Starting' : 'Unready', cause };
 }
 
-/** Adds since when the symptom has lasted. A start that an update or the time has given up hangs. */
+/**
+ * Adds since when the symptom has lasted. A starting member counts as hung once an update has
+ * marked it as failed, or once it has been silent for too long.
+ */
 function withHang(
   input: StepInput,
   member: MemberFacts,
@@ -108,14 +111,16 @@ function failureOf(pod: ObservedPod): Verdict['cause'] {
   return isStuck(pod) ? 'Pod' : undefined;
 }
 
-/** Whether the update has given the member up, and its process does no work for the cluster. */
+/**
+ * Whether the update has marked the member as failed, and its process does no work for the cluster.
+ */
 function hasFailedUpdate(
   input: StepInput,
   member: MemberFacts,
   hasQuorumOrElection: boolean,
 ): boolean {
   const { failedMember, phase } = input.cluster.status?.update ?? {};
-  // A rollback that a new spec has ended may have brought its member up already.
+  // If a new spec has ended a rollback, that rollback may already have brought the member up again.
   const isOver = phase === 'RolledBack' && input.requestedUpdate?.isHeld !== true;
   const isSilent = member.report === undefined && !isDamagedAndHeard(member);
   const isIdle = isSilent || member.isLearner || !hasQuorumOrElection;
@@ -123,8 +128,9 @@ function hasFailedUpdate(
 }
 
 /**
- * No update judges a member after a manual edit, or on a template that the spec has left. On a
- * proven template silence is no evidence: a member opens its port only once it has heard a leader.
+ * Detects a hang where no update watches the member: after a manual edit, or on a template that the
+ * spec no longer has. On a template that is known to work, silence is no evidence, because a member
+ * opens its port only once it has heard a leader.
  */
 function isSilentTooLong(input: StepInput, member: MemberFacts, sinceMs: number): boolean {
   const { report, logEnd, workload, pod } = member;
@@ -134,7 +140,10 @@ function isSilentTooLong(input: StepInput, member: MemberFacts, sinceMs: number)
   return workload?.isAltered === true || isUnproven(input, member);
 }
 
-/** A crash loop alternates between Starting and Down. A new template or node gets a new chance. */
+/**
+ * Since when the member has had this symptom. A crash loop alternates between Starting and Down,
+ * which count as one symptom. A new template or a node problem starts the time again.
+ */
 function sinceOf(
   { cluster: { status }, nowMs }: StepInput,
   { name, workload }: MemberFacts,
@@ -145,7 +154,7 @@ function sinceOf(
   if (before?.isHealthy !== (now.state === 'Healthy')) return nowMs;
   // 0.3.0 and earlier recorded only the phase.
   if (before.since === undefined) return Date.parse(before.lastTransitionTime);
-  // Without a leader every member is unready.
+  // Without a leader every member is unready, so that time does not count.
   if (now.state === 'Unready' && hasQuorumOrElection && status?.leaderID === '') return nowMs;
   const classOf = ({ state, cause }: Pick<MemberStatus, 'state' | 'cause'>) =>
     state === 'Down' && cause !== 'Node' ? 'Starting' : state;
@@ -159,7 +168,10 @@ function isDamagedAndHeard({ damage, logEnd }: MemberFacts): boolean {
   return damage !== undefined && logEnd !== undefined;
 }
 
-/** Whether it has served nothing for longer than a restart or a probe takes, and may not vote. */
+/**
+ * Whether the member has not served for longer than a restart or a probe takes, and so may not be
+ * voting.
+ */
 export function isDown({ cluster, nowMs }: StepInput, member: MemberState): boolean {
   if (isOnlyDamaged(member) || (!member.report && isDamagedAndHeard(member))) return false;
   if (isServing(member) || cluster.status?.leaderID === '') return false;

@@ -1,6 +1,7 @@
 /**
- * Whether a member votes, and whether it has data; `unknown` if it does not respond. The gate
- * counts only `yes` and exempts only `no`. Detection of a loss counts `unknown` as alive.
+ * Whether a member votes, and whether it has data. Both are `unknown` if the member does not
+ * respond. The gate counts only a `yes` as a vote, and skips its checks only for a `no`. The
+ * detection of a lost quorum counts `unknown` as alive.
  */
 
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
@@ -15,7 +16,10 @@ import { awaitsRestart, isStuckTerminating, isUnschedulable } from './pod-state.
 import type { ClusterState, MemberFacts, MemberState, Tristate, Verdict } from './state.ts';
 import type { StepInput } from './step.ts';
 
-/** A member that answers is found by its ID, because an outdated list may have an earlier namesake. */
+/**
+ * Finds a member in an unconfirmed list. A member that answers is found by its ID, because an
+ * outdated list may have an earlier member of the same name.
+ */
 export function localEntryOf(
   { name, report, identity, old }: Pick<MemberFacts, 'name' | 'report' | 'identity' | 'old'>,
   { kind, members }: Membership,
@@ -51,8 +55,9 @@ export function dataOf(
 }
 
 /**
- * A survivor's list may be older than a start or a promotion. The status may lack the promotion
- * too, but it has the learner's version before the operator promotes it.
+ * Whether the status shows that a learner has started. A survivor's list may be older than the
+ * learner's start or promotion. The status may lack the promotion too, but it records the learner's
+ * version before the operator promotes it.
  */
 function hasStarted({ status }: EtcdCluster, id: bigint): boolean {
   const recorded = status?.members.find((one) => one.id === id.toString(16));
@@ -71,9 +76,9 @@ export function voteOf(
   // A member whose store differs has no data to recover from, but it still votes.
   if ((verdict.hasData === 'no' && report?.store !== 'alone') || tls.cutOff.includes(name))
     return 'no';
-  // Kubelet reports late, so an answer outweighs the pod's status. A member that answers and has
-  // missed its deadline may lack only a quorum, which a restart that is under way may bring.
-  // An open stream shows that as well as an answer.
+  // Kubelet reports late, so an answer or an open stream outweighs the pod's status. A member that
+  // answers but has missed its deadline may lack only a quorum, which a restart in progress may
+  // bring back.
   const isIdle =
     verdict.cause === 'Hang' && (report ?? member.logEnd) !== undefined
       ? !members.some((one) => isRestarting(one, nowMs))
@@ -87,7 +92,9 @@ export function voteOf(
   return isVoter && takesPart && !isStopping ? 'yes' : 'unknown';
 }
 
-/** A pod whose process has not started for long counts, whatever kubelet says. */
+/**
+ * A pod whose process has not started for `downMsMin` counts as down, whatever kubelet's reason is.
+ */
 function staysDown(member: MemberState, nowMs: number): boolean {
   const { isBeingDeleted, waitingSinceMs = Infinity } = member.pod ?? {};
   const isLate = !isBeingDeleted && nowMs - waitingSinceMs > reconcileLimits.downMsMin;
@@ -95,8 +102,8 @@ function staysDown(member: MemberState, nowMs: number): boolean {
 }
 
 /**
- * A restart lasts until the next process answers. A pod that a finalizer holds beyond its grace
- * period may never restart, and a process may never answer without a leader.
+ * A restart lasts until the next process answers. It is not waited for without limit: a finalizer
+ * may hold the pod beyond its grace period, and a process may never answer without a leader.
  */
 function isRestarting({ pod, workload, verdict }: MemberState, nowMs: number): boolean {
   const isRecent = nowMs - verdict.sinceMs < reconcileLimits.startingMs;
@@ -111,8 +118,8 @@ export type Voter = Pick<Verdict, 'votes' | 'hasData'> & {
 };
 
 /**
- * All voters in the member list, even without a quorum. A managed one of which nothing is observed
- * is gone. An unmanaged one is never observed, so it may be healthy.
+ * All voters in the member list, even without a quorum. A managed voter counts as gone if nothing
+ * of it is observed. An unmanaged voter is never observed, so it may be healthy.
  */
 export function listedVoters(
   { membership, members }: ClusterState,

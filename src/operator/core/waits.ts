@@ -9,8 +9,9 @@ import { blockedBy, fail, type PlanInput, proceed, type StepOutcome, waitFor } f
 /** The steps that take no action, and only report what the cluster waits for. */
 
 /**
- * Kubernetes collects a deleted cluster's children through owner references, volumes according to
- * their policy, so there is no finalizer. The status of a paused cluster is still updated.
+ * Suspends all work for a cluster that is paused or being deleted. There is no finalizer:
+ * Kubernetes deletes the cluster's children through their owner references, and the volumes
+ * according to their policy. The status of a paused cluster is still updated.
  */
 export function haltReconcile({ cluster }: PlanInput): StepOutcome {
   const reason = haltReasonOf(cluster);
@@ -40,7 +41,7 @@ export const awaitQuorum = phaseRequester({ ...waiting, cause: 'Quorum' }, {}, (
   return blockedBy('WaitingForQuorum', parts.filter((text) => text !== '').join('; '));
 });
 
-/** Gives every unhealthy member a deadline, also if no feature has anything to do for it. */
+/** Gives every unhealthy member a deadline, even if no feature has anything to do for it. */
 export const awaitHealth = requester({ order: 'Health' }, (input) =>
   input.state.members
     .filter((one) => one.listed !== undefined && !isHealthy(one))

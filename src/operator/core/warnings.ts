@@ -15,7 +15,7 @@ export function persistentWarnings({ cluster }: StepInput, warnings: readonly Wa
   return { warnings, events: news.map((one) => event('Warning', one.reason, textOf(one))) };
 }
 
-/** One such warning, for as long as `problem` is defined. */
+/** Like `persistentWarnings`, for one warning that lasts as long as `problem` is defined. */
 export function persistentWarning(
   input: StepInput,
   reason: WarningReason,

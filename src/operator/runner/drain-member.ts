@@ -12,8 +12,9 @@ const SILENT_MS = 1_500;
 type Members = { readonly clientOf: ClientOf; streams(): readonly ObservedStream[] };
 
 /**
- * Moves the clients off a member that is about to be removed. That takes seconds, so it resolves to
- * false if a member has failed or the leader has changed meanwhile: the next pass decides anew.
+ * Moves the clients off a member that is about to be removed. That takes seconds. If a member has
+ * failed or the leader has changed meanwhile, this resolves to false, and the next pass decides
+ * again whether the removal is safe.
  */
 export async function drainMember(
   name: string,

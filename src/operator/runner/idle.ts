@@ -6,8 +6,9 @@ import { reconcile } from '../reconcile.ts';
 import { contentHash } from '../resources/content-hash.ts';
 
 /**
- * Whether a cluster whose members report every change needs no pass for `restMaxMs`. The planner is
- * asked what it would do by then, so no feature has to know when its next deadline comes.
+ * Whether the cluster needs no pass for `restMaxMs`, given that its members report every change.
+ * This plans again with the clock moved forward, so no feature has to say when its next deadline
+ * is.
  */
 export function mayIdle(
   input: StepInput,
@@ -35,14 +36,15 @@ export function mayIdle(
 }
 
 /**
- * Slows the passes of a cluster that stays blocked, as a whole fleet is after the loss of a zone.
- * Watches and streams still wake it at once. Other changes are noticed at most 10% later.
+ * Slows the passes of a cluster that stays blocked, as all clusters may after the loss of a zone.
+ * Watches and streams still wake the cluster at once. The pause is a tenth of the time for which
+ * the cluster has been blocked, so other changes are noticed at most 10% later.
  */
 export class BlockedBackoff {
   #message: string | undefined;
   #sinceMs = 0;
 
-  /** The least pause before the next pass. */
+  /** The minimum pause before the next pass. */
   pauseMs({ outcome, actions }: ReconcileResult, nowMs: number): number {
     const isBlocked = outcome.then === 'wait' && outcome.isBlocked && actions.length === 0;
     const message = isBlocked ? outcome.message : undefined;

@@ -6,19 +6,22 @@ import { haltReasonOf } from '../core/state.ts';
 import { hasStatus, KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
 import type { Platform } from '../platform.ts';
 
-/** The API server gives a request up after a minute. */
+/** The API server abandons a request after a minute. */
 const WRITE_MS_MAX = 65_000;
 
 type Parts = { readonly platform: Platform; readonly clock: Clock; readonly log: Log };
 
 /**
- * Keeps a late write from disturbing a second member. A write that got no answer may still arrive,
- * and so may one of the previous lease holder. Each names the version of its object, so after a
- * revocation it has either landed, and the pass sees it, or it will conflict.
+ * Keeps a write that arrives late from disrupting a second member.
+ *
+ * A write that got no answer may still arrive, and so may a write of the previous Lease holder.
+ * Each such write names the resourceVersion of its object. A revocation changes the objects, and so
+ * their versions. After it, a late write has either landed, and the pass sees its effect, or it
+ * will fail with a conflict.
  */
 export class LateWrites {
   readonly #parts: Parts;
-  /** Since when a write may be under way; undefined if none can be. */
+  /** Since when an unanswered write may be on its way; undefined if no write can be. */
   #doubtSinceMs: number | undefined;
   #isRevocationDue: boolean;
   /** Whether an action of the last pass has waited for the revocation. */
@@ -30,12 +33,13 @@ export class LateWrites {
     this.#parts = parts;
     this.#doubtSinceMs = parts.platform.revokeWrites && parts.clock.monotonicMs();
     if (status !== undefined) this.#creationUntilMs = parts.clock.monotonicMs() + WRITE_MS_MAX;
-    // An operation is recorded before its writes. A cluster at rest waits until its first
-    // disruption, so that a new lease does not write to a whole fleet.
+    // An operation is recorded in the status before its writes are sent. A cluster without an
+    // operation therefore postpones the revocation until its first disruption, so that a new Lease
+    // holder does not write to every cluster.
     this.#isRevocationDue = status === undefined || status.operation !== undefined;
   }
 
-  /** Comes before a pass observes. Throws if the API server does not answer. */
+  /** Revokes the unanswered writes, before a pass observes. Throws if the API server is silent. */
   async revoke(cluster: EtcdCluster): Promise<void> {
     const { platform, clock, log } = this.#parts;
     const sinceMs = this.#doubtSinceMs;
@@ -48,8 +52,8 @@ export class LateWrites {
       const time = new Date(clock.wallMs()).toISOString();
       await platform.revokeWrites?.(cluster, platform.snapshot(cluster, []), time);
     } catch (error) {
-      // A policy may refuse every change of an old StatefulSet, and only a restart can mend that.
-      // The late writes are then waited out.
+      // An admission policy may refuse every change of an old StatefulSet, and only a restart with
+      // a new template can fix that. The operator then waits until the late writes have timed out.
       if (clock.monotonicMs() - sinceMs < WRITE_MS_MAX) {
         if (!(error instanceof KubernetesError)) throw error;
         const { namespace, name } = cluster.metadata;
@@ -64,7 +68,8 @@ export class LateWrites {
 
   /** Whether the action must wait. If it waits for a revocation, the next pass begins with one. */
   holdsBack({ status }: EtcdCluster, action: Action): boolean {
-    // A late StatefulSet would record the deleted claim, and its member would count as lost.
+    // A StatefulSet whose creation arrives late would record the deleted claim, and its member
+    // would count as lost.
     const recreatesClaim =
       action.kind === 'delete-volume' &&
       status?.operation?.kind === 'Repair' &&
@@ -87,7 +92,7 @@ export class LateWrites {
     }
   }
 
-  /** Notes a write that fails without a refusal, because it may still arrive. */
+  /** Awaits a write, and remembers a failure other than a refusal: that write may still arrive. */
   async watch<T>(action: Action, write: Promise<T>): Promise<T> {
     const { platform, clock } = this.#parts;
     try {

@@ -44,7 +44,7 @@ import { LateWrites } from './late-writes.ts';
 export type RunnerOptions = Surroundings & {
   /** Called when a pass has recorded its status, before its actions. */
   readonly onResult?: (result: ReconcileResult) => void;
-  /** Whether a cluster with nothing to do gets passes only rarely, as in a fleet. */
+  /** Whether a cluster with nothing to do gets passes only rarely, which suits large fleets. */
   readonly rests?: boolean;
   readonly fleet?: Fleet | undefined;
   readonly connect?: (options: ConnectionOptions) => Members;
@@ -57,7 +57,7 @@ const AFTER_ACTION_MS = 50;
 /** Retry intervals for a blocked cluster; watches wake the operator earlier. */
 export const BLOCKED_RETRY_MS = { passing: 1_000, lasting: 15_000 };
 
-/** An action has failed, and an event has said so. */
+/** An action has failed, and an event has already reported the failure. */
 export class ActionError extends Error {}
 
 /** Runs one cluster on any platform: observe, reconcile, record the status, execute. */
@@ -140,7 +140,7 @@ export class Runner {
       const pauseMs = rests ? this.#pace.pauseMs(result, startedMs) : 0;
       const waitMs = Math.max(await this.#carryOut(result), pauseMs);
       const { stableWaitMs, freshMs, restMinMs, restMaxMs } = reconcileLimits;
-      // A pass that follows another closely may not have read everything anew.
+      // A pass that closely follows another pass may have reused its reads.
       const isSettled = waitMs === stableWaitMs && startedMs - this.#passedMs >= freshMs;
       const isStable =
         rests && isSettled && connections.isStable && !this.#io.some((io) => io.isBehind?.());
@@ -154,12 +154,14 @@ export class Runner {
   }
 
   /**
-   * Keeps the streams to the members open, and resolves to the delay before the next call. The
-   * pod with the lease may die with a member's node, and its successor would notice too late.
+   * For an operator pod without the Lease: keeps the streams to the members open, and resolves to
+   * the delay before the next call. The Lease holder may die together with a member's node, and the
+   * next holder would notice the dead member too late.
    */
   async watchPassively(stored: EtcdCluster): Promise<number | undefined> {
     await this.#prepare(stored);
-    // Credentials matter only for a new stream, and the end of the old one causes a call.
+    // Credentials are needed only to open a stream, and this method is called again whenever a
+    // stream ends.
     if (this.#snapshot && this.#follow() && this.connections.isStable) return undefined;
     await this.#connect(this.#options.platform.declared());
     return BLOCKED_RETRY_MS.lasting;
@@ -204,7 +206,7 @@ export class Runner {
     return this.cluster;
   }
 
-  /** The first connections wait for the credentials. */
+  /** Reads the credentials and sets the members to call. The first connections need both. */
   async #connect(declared: DeclaredAccess): Promise<Partial<Observed>> {
     const { platform } = this.#options;
     for (const io of this.#io) if (io.begin) await io.begin(declared);
@@ -238,7 +240,10 @@ export class Runner {
     return { ...found, views: this.connections.views, streams: this.connections.streams() };
   }
 
-  /** All that no feature executes itself is recorded in the status before it is done. */
+  /**
+   * Writes the status and then executes the actions. Only what a feature executes in its `planned`
+   * hook can happen before the status records it.
+   */
   async #carryOut(result: ReconcileResult): Promise<number> {
     const { batches, status, requeueAfterMs } = result;
     const delays = await Promise.all(this.#io.flatMap((io) => io.planned?.(result) ?? []));
@@ -337,7 +342,7 @@ export class Runner {
   }
 }
 
-/** etcd's transient refusals accompany every membership change. */
+/** Whether the action only came too early. etcd refuses briefly after each membership change. */
 function isTooEarly(error: unknown): boolean {
   if (error instanceof TooEarlyError) return true;
   return mentions(messageOf(error), 'Unhealthy', 'MemberNotEnoughStarted', 'LearnerNotReady');

@@ -2,12 +2,14 @@
 export type RefusedWrite = {
   /** The write, as `describeAction` names it. */
   readonly what: string;
-  /** The API server's words. */
+  /** The API server's error message. */
   readonly why: string;
   readonly atMs: number;
 };
 
-/** How long a refused object is left alone, so that it does not hold up the members. */
+/**
+ * How long the operator does not retry a refused object, so that it does not hold up the members.
+ */
 const refusalRestMs = 15_000;
 
 export function recentRefusals(refused: readonly RefusedWrite[] = [], nowMs: number) {

@@ -6,7 +6,7 @@ import { shortened } from '../../../base/text/shortened.ts';
 /** The Failover.Observe stream to one member. */
 export type ObservedStream = {
   readonly memberName: string;
-  /** The pod the stream was opened to; evidence counts against this one only. */
+  /** The pod to which the stream was opened. Evidence of a failure counts only against this pod. */
   readonly podUid: string;
   readonly state:
     | { readonly kind: 'connecting'; readonly sinceMs: number }
@@ -24,14 +24,16 @@ export type FailoverReport = {
   readonly memberId: bigint;
   readonly leader: bigint;
   readonly term: number;
-  /** The log's end is current only while the member has no leader, or misses it. */
+  /**
+   * `lastTerm` and `lastIndex` are current only while the member has no leader, or cannot hear it.
+   */
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly millisSinceLeaderHeard: number;
   readonly storageWarnings: readonly StorageWarning[];
   /** The newest data format that the member opens. */
   readonly dataFormat: number;
-  /** Its version from 0.10 on, such as `0.10.0`. Before that, `0.9` or `earlier`. */
+  /** The member's version, such as `0.10.0`. For releases before 0.10 it is `0.9` or `earlier`. */
   readonly release: string;
   readonly clients?: ClientSummary;
   /** The size of the member's file system, if it is nearly full. */
@@ -48,7 +50,10 @@ export type FailoverReport = {
 
 const FINDING_CHARS_MAX = 300;
 
-/** A finding may quote a client's key, and goes into the status, events and a metric's label. */
+/**
+ * Shortens a finding and makes it printable. A finding may quote a client's key, and it goes into
+ * the status, events and a metric's label.
+ */
 export function findingText(said: string): string {
   return shortened(printable(shortened(said, FINDING_CHARS_MAX)), FINDING_CHARS_MAX);
 }

@@ -1,20 +1,22 @@
 import type { V1Node, V1NodeSelectorTerm, V1Taint } from '@kubernetes/client-node';
 
 export type ObservedPlacement = {
-  /** What is left of the members' claims. Read only while none of them has its own. */
+  /** What is left of the members' deleted claims. Read only while no member has its own claim. */
   readonly deletedClaims?: readonly DeletedClaim[] | undefined;
   /** All nodes, by name; undefined where they may not be read. No node then counts as failed. */
   readonly nodes?: ReadonlyMap<string, ObservedNode> | undefined;
   /** By volume id, the nodes that can reach it; no terms means all. A missing entry is unknown. */
   readonly volumeAffinities?: ReadonlyMap<string, readonly V1NodeSelectorTerm[]> | undefined;
-  /** Whether the nodes or a volume may be read, but no read has succeeded yet. */
+  /**
+   * Whether the operator may read the nodes or a PersistentVolume, but no read has succeeded yet.
+   */
   readonly isPlacementUnread?: boolean | undefined;
 };
 
 export type ObservedNode = {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Those that keep pods away; a cordon is one. */
+  /** The taints that keep pods away. A cordon counts as a taint. */
   readonly taints: readonly Pick<V1Taint, 'key' | 'value' | 'effect'>[];
   /** Since when its kubelet has not been ready; undefined while it is. */
   readonly silentSinceMs: number | undefined;
@@ -39,5 +41,7 @@ export function readNode({ metadata, spec, status }: V1Node): ObservedNode {
 /** A member's deleted claim, whose data may still exist. */
 export type DeletedClaim =
   | { readonly kind: 'retained'; readonly claimName: string; readonly volumeName: string }
-  /** A person has created the claim again. The member shows whether it has the data. */
+  /**
+   * A person has created the claim again. Only the member's start shows whether it has the data.
+   */
   | { readonly kind: 'recreated'; readonly claimName: string };

@@ -11,9 +11,12 @@ export type ObservedTrial = {
   /** The `restoreHash` of the source being tried. */
   readonly hash: string;
   readonly state: 'running' | 'passed' | 'failed';
-  /** What it waits for, or why it has failed; '' when all is well. */
+  /** What the trial waits for, or why it has failed; '' when all is well. */
   readonly message: string;
-  /** Whether it gets no pod, perhaps because the namespace demands requests and it makes none. */
+  /**
+   * Whether the trial gets no pod, perhaps because the namespace requires resource requests and the
+   * trial has none.
+   */
   readonly mayLackRequests?: boolean;
   /** The node that an unfinished trial was assigned to, if the operator chose it. */
   readonly nodeName?: string;
@@ -22,7 +25,7 @@ export type ObservedTrial = {
   readonly isBeingDeleted: boolean;
 };
 
-/** Whether the volume of a restore that was taken back has a member's data. */
+/** Whether a volume of a withdrawn restore has a member's data. */
 export type VolumeReading =
   | { readonly kind: 'data' | 'empty' }
   | { readonly kind: 'unreadable'; readonly why: string };
@@ -50,7 +53,7 @@ export type ReplacedVolume = {
   readonly removal: string;
 };
 
-/** The container that writes it may run any image. */
+/** The result is validated, because the container that writes it may run any image. */
 const restoreResult = z
   .object({
     clusterId: z.string().regex(/^[0-9a-f]{0,16}$/),
@@ -62,7 +65,7 @@ const restoreResult = z
     bumpedRevision: z.int(),
     keys: z.int(),
     beganEmpty: z.boolean(),
-    // These go into a command.
+    // These values go into a suggested command, so their format is strict.
     later: z.object({
       history: z.string().regex(/^[0-9a-f]{8}$/),
       clusterID: z.string().regex(/^[0-9a-f]{1,16}$/),
@@ -72,8 +75,8 @@ const restoreResult = z
   .partial();
 
 /**
- * Parses the content of `--result-file`. The restore counts as done even if that is missing.
- * Undefined if the member has begun without data.
+ * Parses the content of `--result-file`. The restore counts as done even if the content is missing.
+ * Returns undefined if the member has started without data.
  */
 export function readRestored(text: string | undefined): RestoredStatus | undefined {
   const result = restoreResult.safeParse(maybeJson(text)).data ?? {};
@@ -81,7 +84,7 @@ export function readRestored(text: string | undefined): RestoredStatus | undefin
   return beganEmpty ? undefined : { ...omitUndefined(rest), clusterID: clusterId };
 }
 
-/** The part of that result which the status does not keep. */
+/** Reads the protections from the same result. The status does not keep them. */
 export function readRestoredProtections(text: string | undefined): string | undefined {
   return maybeProtections((maybeJson(text) as { protections?: unknown } | undefined)?.protections);
 }

@@ -9,7 +9,7 @@ export type ObservedVolume = {
   readonly isRetained: boolean;
   /** When a retained volume expires; undefined if it is kept until a user deletes it. */
   readonly keptUntilMs?: number;
-  /** The finding for which it is retained. */
+  /** The finding of damage because of which the volume is retained. */
   readonly damage?: string;
   /** Whether the volume is deleted with the cluster; undefined unless it is a claim. */
   readonly isOwned: boolean | undefined;
@@ -27,7 +27,10 @@ export type ObservedVolume = {
   readonly bytes?: number | undefined;
   /** What the driver has provided, which may be more than the request. */
   readonly capacityBytes?: number | undefined;
-  /** What a claim records of the manifest's labels and annotations; absent for other volumes. */
+  /**
+   * The claim's record of the labels and annotations that it got from the manifest. Absent for
+   * other volumes.
+   */
   readonly added?: string;
   /** Whether a claim is marked as that of a member with the default peer TLS; absent for others. */
   readonly hasPeerTls?: boolean | undefined;
@@ -42,7 +45,7 @@ export type ObservedVolume = {
   readonly isResizing?: boolean | undefined;
   /** The VolumeAttributesClass that a claim requests, '' for none; absent for other volumes. */
   readonly attributesClassName?: string | undefined;
-  /** How far the driver is with that request; undefined once the volume has the class. */
+  /** The driver's progress in applying that class; undefined once the volume has the class. */
   readonly modification?: string | undefined;
   /** Set while the claim has never had a volume: the classes that the manifest named. */
   readonly awaits?:
@@ -55,8 +58,9 @@ export type ObservedVolume = {
 };
 
 /**
- * The driver has `refused` the size, or needs a volume that is not `in-use`. Any other error is
- * `unclear`: Amazon EBS reports a passing rate limit with the same code as a lasting fault.
+ * Why an expansion fails: the driver has `refused` the size, or cannot expand a volume that is
+ * `in-use`. Any other error is `unclear`, because Amazon EBS reports a temporary rate limit with
+ * the same code as a permanent fault.
  */
 export type ResizeFailure = 'refused' | 'in-use' | 'unclear';
 

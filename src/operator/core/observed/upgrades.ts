@@ -7,7 +7,10 @@ export type UpdateBackup = {
   readonly message: string;
 };
 
-/** What the manifest asks for. While that is held back, the pass sees the last good spec instead. */
+/**
+ * The update that the manifest asks for. While the update is held back, the pass sees the last good
+ * spec instead.
+ */
 export type RequestedUpdate = {
   /** The manifest's own spec, also while the pass has the last good settings in its place. */
   readonly spec: EtcdCluster['spec'];

@@ -5,13 +5,19 @@ import type { EtcdUser } from '../../api/users/etcd-user.ts';
 export type ObservedAccess = {
   readonly roles: readonly EtcdRole[];
   readonly users: readonly EtcdUser[];
-  /** Whether `users` and `roles` are complete, so that a missing one was deleted. */
+  /**
+   * Whether `users` and `roles` are complete, so that a missing user or role must have been
+   * deleted.
+   */
   readonly hasAllUsers?: boolean;
   /** The state of each declared password, by `passwordId`. */
   readonly passwords: ReadonlyMap<string, PasswordState>;
   /** undefined if no member answered, for lack of a quorum or because the operator is refused. */
   readonly found: FoundAccess | undefined;
-  /** Whether it was refused. Members still report to an operator with a client certificate. */
+  /**
+   * Whether etcd refused the operator's login. Members still report to an operator that has a
+   * client certificate.
+   */
   readonly isLoginRefused?: boolean;
   /** Whether the operator knows a password that etcd has not refused. */
   readonly hasLoginLeft?: boolean;
@@ -28,14 +34,17 @@ export type PasswordState =
   | { readonly kind: 'unusable'; readonly reason: SecretProblem; readonly message: string }
   /** Etcd has this password. */
   | { readonly kind: 'current' }
-  /** etcd has another password. If this one `wasCurrent`, etcd has changed and not the Secret. */
+  /**
+   * etcd has another password. If the Secret's password `wasCurrent`, the change was made in etcd
+   * and not in the Secret.
+   */
   | { readonly kind: 'other'; readonly wasCurrent?: boolean }
   /** The user was created without a password and cannot be given one. */
   | { readonly kind: 'refused' };
 
 export type SecretProblem = 'SecretInvalid' | 'NotPermitted' | 'SecretUnreadable';
 
-/** The state in etcd of the declared and the recorded users and roles. No other is queried. */
+/** The state in etcd of the declared and the recorded users and roles. No others are queried. */
 export type FoundAccess = {
   readonly isEnabled: boolean;
   /** Roles by user. */
@@ -58,7 +67,10 @@ export type SecretSource = {
   readonly key: string;
   /** Whether the operator creates the Secret, with a random password, if it is missing. */
   readonly isOurs: boolean;
-  /** Set if it does so for an EtcdUser. The Secret goes with `owner`, and not with the cluster. */
+  /**
+   * Set if the operator generates the Secret for an EtcdUser. The Secret is then deleted with
+   * `owner`, and not with the cluster.
+   */
   readonly generated?: { readonly owner?: { readonly name: string; readonly uid: string } };
 };
 
@@ -97,7 +109,7 @@ export function changeId(change: AccessChange): string {
   return JSON.stringify(change);
 }
 
-/** Whether etcd requires authentication, by its present answer or else by its last. */
+/** Whether etcd requires authentication, by its present answer or else by the recorded answer. */
 export function requiresAuth(
   access: ObservedAccess | undefined,
   isRefused: boolean,

@@ -30,7 +30,7 @@ export type ArbiterResult = {
   readonly outcome: StepOutcome;
   readonly operation?: Operation | undefined;
   readonly queuedOperations?: readonly Operation[] | undefined;
-  /** Those of an overdue operation. */
+  /** The remedies, if the operation is overdue. */
   readonly remedies?: readonly Remedy[] | undefined;
   readonly events: readonly Action[];
 };
@@ -46,8 +46,9 @@ const ruleOf = ({ kind, rank = kind }: OperationRequest) => operationTable[rank]
 const placeOf = ({ kind, rank = kind }: OperationRequest) => ranks.indexOf(rank);
 
 /**
- * Runs the most urgent request that can make progress. A blocked, refused or overdue one yields to
- * the next, which may unblock it. Any order is safe, because each passes the quorum gate.
+ * Runs the most urgent request that can make progress. A request that is blocked, refused or
+ * overdue yields to the next request, which may unblock it. Any order is safe, because every
+ * operation passes the quorum gate.
  */
 export function arbitrate(input: PlanInput, asked: readonly OperationRequest[]): ArbiterResult {
   // A fence keeps every other operation off its member.
@@ -74,7 +75,10 @@ function isOverdue({ nowMs }: PlanInput, { deadlineMs }: Entry): boolean {
   return nowMs >= deadlineMs;
 }
 
-/** An optional move is dropped if its successor does not join in time. That learner is then surplus. */
+/**
+ * An optional move is dropped if its new member does not join in time. That learner is then
+ * surplus, and scaling removes it.
+ */
 function isAbandoned(input: PlanInput, entry: Entry): boolean {
   if (entry.undoAtMs === undefined || entry.phase !== 'Joining') return false;
   return isOverdue(input, entry) || input.nowMs >= entry.undoAtMs;
@@ -85,14 +89,16 @@ function undoneEvent({ kind, member, outcome }: Entry): Action {
   return event('Warning', 'OperationUndone', message);
 }
 
-/** Whether it begins only in a maintenance window, or only while the cluster is at rest. */
+/**
+ * Whether the operation begins only in a maintenance window, or only while the cluster is at rest.
+ */
 function canWait(entry: Entry): boolean {
   return Boolean(entry.window) || (ruleOf(entry).needsRest === true && !entry.isBegun);
 }
 
 /**
- * The requests that cannot wait, and the scaling that follows from them. The others come in once
- * all members are healthy and undamaged, and nothing else has work to do.
+ * Returns the requests that cannot wait, and the scaling that follows from them. The other requests
+ * are added once all members are healthy and undamaged, and nothing urgent has work to do.
  */
 function dueNow(input: PlanInput, wanted: readonly Entry[]): readonly Entry[] {
   const pressing = wanted.filter((entry) => !canWait(entry));
@@ -105,7 +111,10 @@ function dueNow(input: PlanInput, wanted: readonly Entry[]): readonly Entry[] {
   return [...urgent, ...wanted.filter((entry) => canWait(entry) && !entry.window)];
 }
 
-/** Sorts by the table. Among those that let others finish, one that has begun goes first. */
+/**
+ * Sorts by `operationTable`. Among the rows with `begun: 'finishes'`, an operation that has already
+ * begun goes first.
+ */
 function byUrgency(entries: readonly Entry[]): readonly Entry[] {
   const tierOf = (entry: Entry): number => {
     if (ruleOf(entry).begun !== 'finishes') return 0;
@@ -115,7 +124,7 @@ function byUrgency(entries: readonly Entry[]): readonly Entry[] {
   return entries.toSorted((a, b) => tierOf(a) - tierOf(b) || placeOf(a) - placeOf(b));
 }
 
-/** Those that have something to do, down to the first exclusive one. */
+/** The requests that have something to do, down to the first exclusive request. */
 function contenders(input: PlanInput, due: readonly Entry[]): readonly Entry[] {
   const exclusiveAt = due.findIndex((entry) => ruleOf(entry).isExclusive);
   return (exclusiveAt < 0 ? due : due.slice(0, exclusiveAt + 1)).filter(
@@ -123,7 +132,10 @@ function contenders(input: PlanInput, due: readonly Entry[]): readonly Entry[] {
   );
 }
 
-/** A member that is about to leave is not restarted, unless it may keep its successor off a node. */
+/**
+ * A member that is about to leave is not restarted, unless its old template may be what keeps its
+ * successor from being scheduled.
+ */
 function restartsLeavingMember({ state }: PlanInput, entry: Entry, due: readonly Entry[]): boolean {
   if (entry.kind !== 'Update' || entry.phase !== 'Starting') return false;
   if (state.members.some(({ verdict }) => verdict.cause === 'Scheduling')) return false;
@@ -136,8 +148,9 @@ function restartsLeavingMember({ state }: PlanInput, entry: Entry, due: readonly
 }
 
 /**
- * The first that acts, or waits for its own work within its deadline. Otherwise a refused write is
- * tried again. If all are blocked, the most urgent has the turn, and the status names its cause.
+ * Chooses the first request that acts, or that waits for its own work within its deadline.
+ * Otherwise it chooses a request that retries a refused write. If all requests are blocked, it
+ * chooses the most urgent, so that the status names the cause.
  */
 function choose(input: PlanInput, entries: readonly Entry[]): Entry | undefined {
   const makesProgress = (entry: Entry): boolean => {
@@ -168,7 +181,10 @@ function entryOf(input: PlanInput, request: OperationRequest): Entry {
   return { ...request, outcome: withKnownRefusals(input, request.outcome), before, deadlineMs };
 }
 
-/** A new manifest, and a member that has come, gone or got its vote, give every operation its time again. */
+/**
+ * Whether all deadlines start again: the manifest has changed, or a member was added, removed or
+ * promoted.
+ */
 function hasMovedOn({ cluster: { metadata, status }, state }: PlanInput): boolean {
   if (status?.observedGeneration !== metadata.generation) return true;
   if (!hasQuorum(state)) return false;
@@ -202,7 +218,10 @@ function runningRecord(input: PlanInput, entry: Entry): Operation {
   return { ...record, message };
 }
 
-/** An operation gets its phase and its deadline with its first turn, and keeps them in the queue. */
+/**
+ * Returns the queued operations. An operation gets its phase and its deadline when it first runs,
+ * and keeps both if it returns to the queue.
+ */
 function queueOf(input: PlanInput, entries: readonly Entry[], running: Operation | undefined) {
   const { cluster, state } = input;
   const waiting = entries.flatMap((entry): readonly Operation[] => {
@@ -214,7 +233,8 @@ function queueOf(input: PlanInput, entries: readonly Entry[], running: Operation
     const message = `waits for ${window ?? 'its turn'}`;
     return [{ ...record, phase: 'Waiting', successor: undefined, deadline: undefined, message }];
   });
-  // Without a quorum no member is listed, so nothing is requested for it. That only interrupts.
+  // Without a quorum no member is listed, so no feature requests an operation for a member. The
+  // recorded operations are only interrupted, and stay in the queue.
   const interrupted = operationsIn(hasQuorum(state) ? undefined : cluster.status)
     .filter(({ kind, memberID }) => memberID !== undefined && kind !== 'Repair')
     .map((record) => (cluster.status?.leaderID === '' ? withoutDeadline(record) : record));

@@ -9,7 +9,10 @@ import { isOnTerminatingClaim } from '../pod-state.ts';
 import { type MemberState, voters } from '../state.ts';
 import { type PlanInput, type StepOutcome, waitFor } from '../step.ts';
 
-/** Undefined for a learner, a founder, and a member whose promotion no status has seen. */
+/**
+ * When the member was promoted. Undefined for a learner, for a founder, and if no status has
+ * recorded the promotion.
+ */
 export function promotedTimeOf(
   { cluster, nowMs }: PlanInput,
   { name, listed }: MemberState,
@@ -20,9 +23,11 @@ export function promotedTimeOf(
   return before.isLearner ? isoSeconds(nowMs) : before.promotedTime;
 }
 
-/** Keeps a member until another has voted long enough for such clients to know it. */
+/**
+ * Delays a member's removal until another member has voted long enough for such clients to know it.
+ */
 export function awaitEndpointSync(input: PlanInput, member: MemberState): StepOutcome | undefined {
-  // A member on a deleted claim would take its vote with it if its pod ended meanwhile.
+  // A member on a deleted claim must not wait: if its pod ended meanwhile, its vote would be lost.
   if (isOnTerminatingClaim(member)) return undefined;
   const others = voters(input.state).filter((one) => one !== member);
   const promotedMs = others.map((one) => Date.parse(promotedTimeOf(input, one) ?? '') || 0);

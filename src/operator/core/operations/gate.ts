@@ -1,6 +1,7 @@
 /**
  * The quorum gate: the safety check before a member is added or disrupted. A restart, a stop and a
- * removal each need a permit. Only this file issues one, after its checks or for a named exemption.
+ * removal each need a permit. Only this file issues permits, after its checks or for a named
+ * exemption.
  */
 import type { Permit } from '../action.ts';
 import { withReason } from '../member-reason.ts';
@@ -24,13 +25,13 @@ export type Change =
   | { readonly kind: 'add' }
   | { readonly kind: keyof typeof checks; readonly member: MemberState };
 
-/** The disruptions that need no check, because no quorum is there to protect or none is wanted. */
+/** The disruptions that need no check, because there is no quorum to protect, or none is wanted. */
 export type Exemption =
   /** No member has reported a leader yet. Founders whose pods are ready restart one at a time. */
   | 'NotFormed'
   /** The member's claim never got a volume, so the member has never run. */
   | 'NoVolume'
-  /** A quorum has confirmed that it is no longer a member. */
+  /** A quorum has confirmed that the member was removed. */
   | 'Removed'
   /** The manifest asks for all members to stop. */
   | 'Hibernation'
@@ -48,12 +49,15 @@ type Case = {
   readonly others: readonly MemberState[];
 };
 
-/** Each check returns why the change must wait, and the first such reason counts. */
+/**
+ * The checks for each kind of change. A check returns why the change must wait, or undefined. The
+ * first reason counts.
+ */
 const checks = {
   promote: [learnerIsHealthy, largerQuorumIsHealthy],
   restart: [quorumCanSpareDamaged, otherVotersAreHealthy, learnerHasProvedTemplate, nextPodHasNode],
   stop: [quorumSurvivesStop],
-  /** A planned removal, which can wait until the cluster is whole. */
+  /** A planned removal, which can wait until all other voters are healthy. */
   retire: [undamagedCopyStays, noFailedVoterStays, quorumSurvivesRemoval],
   /** The removal of a member that has failed. */
   remove: [undamagedCopyStays, quorumSurvivesRemoval],
@@ -100,8 +104,8 @@ function permitFor(
 }
 
 /**
- * The permit to restart a member that is known not to vote, for which a new template may be the
- * fix. A learner that can start takes its turn like any member.
+ * The permit to restart a member that is known not to vote, because a new template may fix it. A
+ * learner that can start gets no such permit, and waits for its turn like any member.
  */
 export function nonVotingPermit(member: MemberState): Permit | undefined {
   if (member.verdict.votes !== 'no' || (member.listed?.isLearner && !cannotStart(member)))
@@ -111,8 +115,8 @@ export function nonVotingPermit(member: MemberState): Permit | undefined {
 
 /**
  * The permit for a restart that the StatefulSet controller has seen but not carried out. It covers
- * only an unready pod. A controller that leaves a ready one alone is not working, and would not
- * create the next pod either.
+ * only an unready pod. A controller that leaves a ready, outdated pod alone is not working, and
+ * would not create the next pod either.
  */
 export function pendingRestartPermit({ pod, workload }: MemberState): Permit | undefined {
   if (!pod || !workload || pod.isReady) return undefined;
@@ -136,7 +140,10 @@ function mayGrow(present: readonly MemberState[]): boolean {
   return reliableVotes(present) + 1 >= quorumOf(present.length + 1);
 }
 
-/** A running member serves its users and leases from memory, but needs their records to start. */
+/**
+ * A damaged member may not start again: while it runs it serves users and leases from memory, but
+ * it needs their records on disk to start. So it restarts only if the others are a quorum.
+ */
 function quorumCanSpareDamaged({ member, others }: Case): string | undefined {
   if (!member.damage || member.isLearner || others.length >= quorumOf(others.length + 1))
     return undefined;
@@ -152,7 +159,10 @@ function otherVotersAreHealthy({ member, others }: Case): string | undefined {
   return ill && `the next member waits for ${withReason(ill)}`;
 }
 
-/** A learner has the newest template and no vote to lose, so serving voters wait to see it run. */
+/**
+ * A learner has the newest template and no vote to lose. Serving voters therefore restart only
+ * after the learner has shown that the template works.
+ */
 function learnerHasProvedTemplate(restart: Case): string | undefined {
   const { input, member } = restart;
   if (member.isLearner || !isServing(member)) return undefined;
@@ -162,7 +172,9 @@ function learnerHasProvedTemplate(restart: Case): string | undefined {
   return learner && `the next member waits for ${withReason(learner)}`;
 }
 
-/** Whether the voter restarts before a learner whose trouble says nothing about the template. */
+/**
+ * Whether the voter may restart without waiting for a learner whose problem is not the template.
+ */
 function mayOvertake({ input, member, others }: Case, learner: MemberState): boolean {
   // A guessed list may lack the learner's promotion, and the restart would take a second vote.
   if (input.state.membership.isGuessed) return false;
@@ -178,7 +190,10 @@ function mayOvertake({ input, member, others }: Case, learner: MemberState): boo
   return canBeSpared && (cause === 'Volume' || cause === 'Node' || isClaimRefused);
 }
 
-/** A cordon or a taint spares the running pod, but not its replacement. No rollback would help. */
+/**
+ * A running pod survives a cordon or a taint, but the pod that replaces it could not be scheduled.
+ * No rollback would help then.
+ */
 function nextPodHasNode({ input, member }: Case): string | undefined {
   if (input.observed.isPlacementUnread && member.verdict.votes !== 'no')
     return `${member.name} is not restarted until the nodes and PersistentVolumes have been read`;
@@ -197,7 +212,9 @@ function quorumSurvivesStop({ member, others }: Case): string | undefined {
   return `the quorum needs ${member.name}`;
 }
 
-/** A serving voter does not leave while another is unhealthy, which may have to leave instead. */
+/**
+ * A serving voter does not leave while another voter is unhealthy, which may have to leave instead.
+ */
 function noFailedVoterStays({ member, others }: Case): string | undefined {
   if (member.isLearner || !isServing(member)) return undefined;
   // Damaged voters would wait for each other.
@@ -205,7 +222,9 @@ function noFailedVoterStays({ member, others }: Case): string | undefined {
   return ill && `waiting for ${ill.name} before removing a member`;
 }
 
-/** The others can be healed from the last undamaged voter, also if it is away for now. */
+/**
+ * The last undamaged voter stays, even if it is down for now: the others can be rebuilt from it.
+ */
 function undamagedCopyStays({ member, others }: Case): string | undefined {
   const isUndamaged = ({ damage, verdict }: MemberState) => !damage && verdict.hasData !== 'no';
   if (member.isLearner || !isUndamaged(member) || others.some(isUndamaged)) return undefined;
@@ -216,7 +235,8 @@ function undamagedCopyStays({ member, others }: Case): string | undefined {
 
 function quorumSurvivesRemoval({ member, others }: Case): string | undefined {
   if (member.isLearner) return undefined;
-  // A voter whose store differs still votes, and could otherwise never leave beside a lost one.
+  // A voter whose store differs from the others still votes. Unless that vote counts, a lost member
+  // could never be removed beside it.
   const differing = others.filter(
     ({ verdict }) => verdict.votes === 'yes' && verdict.hasData !== 'yes',
   );
@@ -231,8 +251,9 @@ export function isUnreadyBySidecar({ verdict: { state, cause }, report }: Member
 }
 
 /**
- * A voter that lags or is unready does vote, but no change relies on it. A damaged one counts, or
- * one undamaged voter could never heal two, nor a lost one leave beside a damaged one.
+ * Counts the votes on which a change may rely. A voter that lags or is unready does vote, but does
+ * not count. A damaged voter counts. Otherwise two damaged voters could never be rebuilt from one
+ * undamaged voter, and a lost voter could never be removed beside a damaged voter.
  */
 function reliableVotes(members: readonly MemberState[]): number {
   const voting = members.filter(({ verdict }) => verdict.votes === 'yes');

@@ -50,7 +50,8 @@ export function gated(
   if ('wait' in answer) return blockedBy(reason, answer.wait);
   const actions = plan(answer.permit);
   if (change.kind === 'add' || !change.member.isLeader) return act(reason, actions);
-  // A handover needs a login and a ready voter. A leader that is stopped also makes one by itself.
+  // Transferring leadership needs a login and a ready voter. Without them a restart or a stop goes
+  // ahead, because a leader that shuts down transfers leadership by itself.
   const cannot =
     state.isLoginRefused ||
     voters(state).length === 1 ||
@@ -62,7 +63,7 @@ export function gated(
     : planLeaderTransfer(state, change.member, reason);
 }
 
-/** Deletes those of the workloads that are not being deleted yet, without the gate's checks. */
+/** Deletes the workloads that are not being deleted yet, without the gate's checks. */
 export function stopAll(
   exemption: Exemption,
   workloads: readonly (ObservedWorkload | undefined)[],
@@ -131,8 +132,9 @@ export function promote(input: PlanInput, member: MemberState, reason: Reason): 
 }
 
 /**
- * Workload and volume go afterwards, as leftovers. That order is crash-safe: a process without a
- * member is harmless, while a member without a process is a lost voter.
+ * Removes the member from etcd. Its workload and volume are deleted afterwards, as leftovers. That
+ * order is crash-safe: a process without a member is harmless, while a member without a process is
+ * a lost voter.
  */
 export function removal(
   { state }: PlanInput,
@@ -168,7 +170,8 @@ export function retire(input: PlanInput, member: MemberState, why: string): Turn
 
 /** A member joins as a learner, gets a volume and a process, and votes once it has caught up. */
 export function join(input: PlanInput, predecessor?: string): Turn {
-  // etcd allows one learner, so an operation takes over the one that another has added.
+  // etcd allows only one learner, so this continues with a learner that another operation has
+  // added.
   const learner = ownMembers(input.state).find(({ isLearner }) => isLearner);
   if (learner !== undefined)
     return {
@@ -190,11 +193,11 @@ function catchUp(input: PlanInput, learner: MemberState, predecessor?: string): 
     const wait = isUpdated && verdict.cause === undefined && !learner.damage ? waitFor : blockedBy;
     return wait('PromotingMember', `learner ${withReason(learner)}`);
   }
-  // Only its stream tells of a finding.
+  // Only the learner's stream would report damage in its store.
   const stream = input.observed.streams.find(({ memberName }) => memberName === name);
   if (stream && (stream.state.kind !== 'connected' || stream.podUid !== learner.pod?.uid))
     return waitFor('PromotingMember', `learner ${name} has not reported on its store yet`);
-  // As the second voter it could not restart without an outage.
+  // Once the learner is the second voter, it could not restart without an outage.
   const mayRestart = gate(input, { kind: 'restart', member: learner }) === undefined;
   if (voters(input.state).length === 1 && mayRestart && isRestartDue(input, learner))
     return blockedBy('PromotingMember', `learner ${name} gets the new template first`);
@@ -205,14 +208,17 @@ function catchUp(input: PlanInput, learner: MemberState, predecessor?: string): 
   return promote(input, learner, 'PromotingMember');
 }
 
-/** Gives a member its volume and then its workload. One that has a volume keeps its identity. */
+/**
+ * Creates a member's volume and then its workload. A member that has a volume keeps its identity.
+ */
 export function start(
   input: PlanInput,
   { name, pod, volume }: MemberState,
   predecessor?: string,
 ): StepOutcome {
   const { cluster, state } = input;
-  // A pod on a dead node never ends. Its successor starts once it is gone.
+  // The old pod must end first, unless it is on a dead node, where it never ends. The new pod then
+  // starts once the old pod is gone.
   if (pod?.isBeingDeleted === true && !isStuckTerminating(pod, input.nowMs)) {
     return blockedBy('AddingMember', `the old process of ${name} still exists`);
   }

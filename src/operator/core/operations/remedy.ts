@@ -32,16 +32,19 @@ import { listedVoters } from '../voting-status.ts';
 import { mayRemove } from './gate.ts';
 import type { OperationRequest } from './request.ts';
 
-/** Names a member by its ID. No successor has that ID, so a leftover annotation does nothing. */
+/**
+ * The annotation names a member by its ID. No new member gets that ID, so an annotation that is
+ * left behind does nothing.
+ */
 export const replaceAnnotation = 'etcd-ts.dev/replace-member';
 
-/** What to change, and the patch of the spec if one field does it. */
+/** What to change, and a patch for the spec if changing one field is enough. */
 type Correction = readonly [what: string, spec?: object];
 
 export const otherImagePatch = { image: 'IMAGE', version: null, imageRegistry: null };
 export const largerVolumesPatch = { storageSpec: { volumeSizeRequest: 'SIZE' } };
 
-/** The causes that a new member would have too. */
+/** The corrections for those causes that replacing the member would not cure. */
 const corrections: Partial<Record<NonNullable<Verdict['cause']>, Correction>> = {
   Image: ['correct the pull secrets in spec.podTemplate, or spec.image', otherImagePatch],
   Memory: [
@@ -63,7 +66,10 @@ export function withdrawalRemedy(
   return { action: `To withdraw it, ${how}`, command: settings.advice.patch(cluster, spec) };
 }
 
-/** A stall that has no remedies of its own is a refusal of the spec, or of what follows from it. */
+/**
+ * Returns the remedies of a stall. A stall without its own remedies means that the spec, or an
+ * object made from it, was refused.
+ */
 export function remediesOf(
   { cluster, settings }: Pick<StepInput, 'cluster' | 'settings'>,
   stall: Cause,
@@ -72,7 +78,10 @@ export function remediesOf(
   return stall.remedies ?? remediesFor(stall, { action, command: settings.advice.edit(cluster) });
 }
 
-/** Adds to a stall that an in-place restore has stopped the old members, and any way to undo it. */
+/**
+ * Extends a stall's message: an in-place restore has stopped the old members. Adds how to undo the
+ * restore, if that is still possible.
+ */
 export function withRestoreOutage(input: PlanInput, stall: Cause): Cause | undefined {
   const { cluster, observed, state } = input;
   const restore = activeRestore(cluster);
@@ -100,7 +109,7 @@ export function withRestoreOutage(input: PlanInput, stall: Cause): Cause | undef
   return { ...told, remedies: [...(stall.remedies ?? []), ...(told.remedies ?? [])] };
 }
 
-/** None before the deadline, and at least one after it. */
+/** Returns no remedy before the deadline, and at least one after it. */
 export function overdueRemedies(
   input: PlanInput,
   request: OperationRequest & { readonly deadlineMs: number },
@@ -118,13 +127,13 @@ export function overdueRemedies(
 }
 
 function lastResort({ cluster, state, settings: { advice } }: PlanInput): Suggestion {
-  // During a takeover a restore takes more steps, which that feature names.
+  // During a takeover a restore needs more steps, which the takeover feature suggests.
   if (!state.hasFormed || hasQuorum(state) || state.members.some(({ old }) => old))
     return {
       action: 'The operator keeps trying, and its events say what fails',
       command: advice.describe(cluster, `etcdcluster/${cluster.metadata.name}`),
     };
-  // Only the members' own list tells a lost voter of which nothing is left from a removed one.
+  // If nothing is left of a voter, only the members' own list shows whether it was lost or removed.
   const needsList =
     state.membership.isGuessed && listedVoters(state, cluster).some(({ member }) => !member);
   const port = needsList ? ' and the operator reach their peer port' : '';
@@ -135,9 +144,10 @@ function lastResort({ cluster, state, settings: { advice } }: PlanInput): Sugges
 }
 
 /**
- * The remedies that are shown before the deadline: waiting adds no memory or disk space, a drain
- * may be permanent, and an outage is too costly. Two cases do wait: an old member of a takeover,
- * which can only be abandoned, and a crash or hang that the missing quorum may have caused.
+ * The remedies that are shown before the deadline, because waiting adds no memory or disk space, a
+ * node's drain may be permanent, and an outage is too costly. Two cases do wait for the deadline:
+ * an old member of a takeover, which can only be abandoned, and a crash or hang that the missing
+ * quorum may have caused.
  */
 export function urgentRemedies(input: PlanInput): readonly Remedy[] {
   const { state } = input;
@@ -153,8 +163,8 @@ export function urgentRemedies(input: PlanInput): readonly Remedy[] {
 export const cannotRunReason = 'MemberCannotRun';
 
 /**
- * Names the members that run the wanted template, and cannot until a person changes the spec: they
- * keep running out of memory or disk space, or their image's name is invalid.
+ * Names the members that have the wanted template, but cannot run until a person changes the spec.
+ * They keep running out of memory or disk space, or the name of their image is invalid.
  */
 export function persistentFailure(input: PlanInput): Cause | undefined {
   const remedies = input.state.members.flatMap((member) => {
@@ -177,7 +187,7 @@ function lastingCauseOf({ cluster, nowMs }: PlanInput, member: MemberState): Ver
   if (pod.isBeingDeleted || awaitsRestart(pod, workload)) return undefined;
   const { container } = pod;
   if (container.state === 'waiting' && container.reason === 'InvalidImageName') return 'Image';
-  // The verdict stands while the process tries again.
+  // A failure that was already reported stays reported while the process restarts.
   const wasReported =
     conditionIn(cluster.status, 'Stalled')?.reason === cannotRunReason &&
     cluster.status?.remedies?.some((remedy) => remedy.member === member.name);
@@ -233,9 +243,9 @@ function suggestionsFor(input: PlanInput, member: MemberState): readonly Suggest
   const { cluster, settings, state, nowMs } = input;
   const { name, old, report, verdict } = member;
   const isUnreached = verdict.cause === 'Network';
-  // An operator that is cut off knows nothing against any member.
+  // If the operator is cut off from all members, it has no evidence against any of them.
   if (old && !(isUnreached && state.isUnseen)) {
-    // Without a quorum, one that answers is a survivor.
+    // Without a quorum, an old member that answers is a survivor, and must not be abandoned.
     if (hasQuorum(state) ? !mayRemove(input, member) : report) return [];
     // One missed answer is no reason to give a member up.
     if (isUnreached && nowMs - verdict.sinceMs < reconcileLimits.downMsMin) return [];
@@ -278,7 +288,7 @@ function ownSuggestions(input: PlanInput, member: MemberState): readonly Suggest
     const spec = { updateStrategy: { progressDeadline: 'DURATION' } };
     return [edit('allow it more time with spec.updateStrategy.progressDeadline', spec)];
   }
-  // A new member cures a crash only if the template runs elsewhere.
+  // A new member cures a crash only if the template is known to work on another member.
   const isProven = state.members.some((one) => one.isUpdated && isHealthy(one));
   const replacement =
     isProven || cause === undefined || cause === 'Node' ? replacing(input, member) : [];
@@ -290,13 +300,13 @@ function ownSuggestions(input: PlanInput, member: MemberState): readonly Suggest
         `correct spec.image or spec.etcdOptions${hasQuorum(state) ? '' : ', or set spec.restore'}`,
       ),
     ];
-  // Without the right to read Nodes, only a pod that never ends shows a dead one.
+  // Without the right to read Nodes, the only sign of a dead node is a pod that never ends.
   return pod?.nodeName && isStuckTerminating(pod, nowMs)
     ? [nodeDeletionRemedy({ name: pod.nodeName })]
     : [];
 }
 
-/** None unless the operator would carry the replacement out. */
+/** Suggests replacing the member, but only if the operator would carry the replacement out. */
 function replacing(input: PlanInput, member: MemberState): readonly Suggestion[] {
   const { name, listed } = member;
   if (listed === undefined || !isDown(input, member) || !mayRemove(input, member)) return [];
@@ -308,11 +318,14 @@ function replacing(input: PlanInput, member: MemberState): readonly Suggestion[]
   return [{ action: `For ${name}, ask for a new member`, command }];
 }
 
-/** Undefined unless the volume is bound to nodes that are all cordoned, as after a drain. */
+/**
+ * Suggests uncordoning a node, if all nodes that reach the volume are cordoned, as after a drain.
+ */
 function uncordoning({ observed }: PlanInput, { name, volume }: MemberState): Remedy | undefined {
   const terms = observed.volumeAffinities?.get(volume?.id ?? '');
   if (terms?.length === 0) return undefined;
-  // Without the right to read the volume, only the node that it was made for is known.
+  // Without the right to read the PersistentVolume, only the node for which the volume was
+  // provisioned is known.
   const near = [...(observed.nodes?.values() ?? [])].filter(
     (node) =>
       node.silentSinceMs === undefined &&

@@ -15,7 +15,10 @@ import { memberSubject, type OperationRequest, type Turn } from './request.ts';
 
 type Exchange = Omit<OperationRequest, keyof Turn> & { readonly why?: string };
 
-/** The successor votes before the member leaves, so the cluster tolerates no fewer failures. */
+/**
+ * Adds the successor first. It votes before the member leaves, so the cluster never tolerates fewer
+ * failures than before.
+ */
 export function replaceMember(
   input: PlanInput,
   member: MemberState,
@@ -25,7 +28,7 @@ export function replaceMember(
   const subject = { ...wanted, ...memberSubject(member) };
   const withheld = withheldRemoval(input, member);
   if (withheld) return { ...subject, ...withheld };
-  // A learner has no vote to hand on, and holds the place that a successor would need.
+  // A learner leaves first: it has no vote to hand on, and etcd allows only one learner.
   if (member.isLearner) return { ...subject, ...retire(input, member, why) };
   const request = { ...subject, needsSuccessor: true } as const;
   const { length } = ownMembers(state).filter(({ isLearner }) => !isLearner);
@@ -37,7 +40,7 @@ export function replaceMember(
   }
   if (length < cluster.spec.size)
     return { ...request, ...join(input), rank: 'Last', phase: 'Waiting' };
-  // A successor may take its predecessor's place, unless the purpose of the move is to leave it.
+  // A successor may be placed where its predecessor is, unless the move is meant to change that.
   const predecessor = wanted.cause === 'Placement' ? undefined : member.name;
   if (wanted.undoAtMs !== undefined || !holdsLastNode(input, member))
     return { ...request, ...join(input, predecessor) };
@@ -54,7 +57,7 @@ function holdsLastNode(input: PlanInput, member: MemberState): boolean {
   if (!learner?.isUpdated || learner.verdict.cause !== 'Scheduling') return false;
   if (voters(state).length < 3 || nowMs - learner.verdict.sinceMs < reconcileLimits.newNodeMsMax)
     return false;
-  // A damaged voter may exit at any write, so the quorum must not come to need it.
+  // A damaged voter may exit at any write, so the quorum must not come to depend on that voter.
   if (voters(state).some((one) => one !== member && one.damage)) return false;
   const terms = observed.volumeAffinities?.get(learner.volume?.id ?? '') ?? [];
   const rivals = [...(observed.nodes?.values() ?? [])]
@@ -71,8 +74,8 @@ function holdsLastNode(input: PlanInput, member: MemberState): boolean {
 }
 
 /**
- * A member that has failed leaves first: the smaller quorum is safer, and etcd 3.6 adds no member
- * beside it. The successor then joins because the cluster lacks a member (size.ts).
+ * Removes a failed member first, because the smaller quorum is safer, and etcd 3.6 adds no member
+ * while one is down. The successor then joins because the cluster lacks a member (size.ts).
  */
 export function rebuildMember(
   input: PlanInput,
@@ -94,8 +97,8 @@ const LATEST_MS = Date.UTC(9999, 11, 31);
 /**
  * Keeps a failed member's volume for inspection. This must precede the removal, after which the
  * member looks like one that was scaled away. A silent member with a retained volume counts as
- * lost, so an operator that is killed in between still removes it. A volume with a finding does not
- * expire, and is retained after the removal.
+ * lost, so an operator that is killed in between still removes it. A volume with a damaged store
+ * does not expire, and is retained after the removal.
  */
 function keepVolumeForAWhile(
   input: PlanInput,
@@ -108,7 +111,8 @@ function keepVolumeForAWhile(
   if (!volume || isInMemory(cluster) || member.damage || !volumeHasData(member)) return [];
   if (recovery.keepDamagedVolumeMs === 0) return [];
   if (storageSpec.retentionPolicy.whenScaled === 'Retain') return [];
-  // A claim whose node was deleted can be mounted nowhere. It stays until the cluster is whole.
+  // A claim whose node was deleted cannot be mounted anywhere. It is kept only until the cluster
+  // has all its members again.
   const keptMs = deletedNodeOf(input, member) === undefined ? recovery.keepDamagedVolumeMs : 0;
   const until = new Date(Math.min(nowMs + keptMs, LATEST_MS)).toISOString();
   return [

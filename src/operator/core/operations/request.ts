@@ -8,11 +8,13 @@ import type { PlanInput, Step, StepOptions, StepOutcome } from '../step.ts';
 
 type Rule = {
   /**
-   * What becomes of a less urgent operation that has begun: it `finishes` first, it `resumes` from
-   * the queue with its successor, or it `ends`, because its members do.
+   * What happens to a less urgent operation that has already begun:
+   * - `finishes`: that operation finishes first.
+   * - `resumes`: it goes to the queue, and later continues with the same successor.
+   * - `ends`: it is dropped, because its members are replaced.
    */
   readonly begun: 'finishes' | 'resumes' | 'ends';
-  /** Whether less urgent operations stay queued even while this one is blocked or overdue. */
+  /** Whether less urgent operations stay queued even while this operation is blocked or overdue. */
   readonly isExclusive?: true;
   /** Whether it begins only while all members are healthy and nothing else is requested. */
   readonly needsRest?: true;
@@ -20,7 +22,10 @@ type Rule = {
 
 export type Rank = OperationKind | 'Canary' | 'Last';
 
-/** The most urgent first. `Last` is for a request that only waits, or tells a person what to do. */
+/**
+ * The operations, the most urgent first. `Last` is for a request that only waits, or that tells a
+ * person what to do.
+ */
 export const operationTable: Readonly<Record<Rank, Rule>> = {
   Hibernate: { begun: 'resumes', isExclusive: true },
   Restore: { begun: 'ends', isExclusive: true },
@@ -57,21 +62,24 @@ export type Subject = Pick<Operation, 'kind' | 'cause' | 'member' | 'memberID'>;
  */
 export type OperationRequest = Subject &
   Turn & {
-    /** Its row in the table, if this phase is more or less urgent than its kind. */
+    /** The row of `operationTable` to use, if this phase is more or less urgent than its kind. */
     readonly rank?: Rank;
-    /** Whether the cluster may have one member more than its size for it. */
+    /** Whether the cluster may exceed its size by one member during this operation. */
     readonly needsSuccessor?: true;
     /** Whether the feature's own status shows that it has begun. */
     readonly isBegun?: boolean;
-    /** The maintenance window that it stays queued for. */
+    /** The maintenance window that the operation waits for. */
     readonly window?: string | undefined;
     /** How long the phase may take, where the manifest says so. */
     readonly limitMs?: number;
-    /** Makes it optional: at this time or its deadline it is undone, and does not stall the cluster. */
+    /**
+     * Makes the operation optional. It is undone at this time or at its deadline, and does not
+     * stall the cluster.
+     */
     readonly undoAtMs?: number | undefined;
-    /** What helps after the deadline, if the feature knows more than the members' causes tell. */
+    /** The remedy after the deadline, if the feature knows more than the members' problems show. */
     readonly remedy?: Suggestion | undefined;
-    /** How a person takes the request back. */
+    /** How a person withdraws the request. */
     readonly withdrawal?: Suggestion | undefined;
   };
 
@@ -106,7 +114,7 @@ export function operationsIn(status: EtcdClusterStatus | undefined): readonly Op
   return [status?.operation ?? [], status?.queuedOperations ?? []].flat();
 }
 
-/** Whether the status has this operation beyond its phase `Waiting`. */
+/** Whether the status records this operation in a phase other than `Waiting`. */
 export function hasBegun(
   status: EtcdClusterStatus | undefined,
   kind: OperationKind,

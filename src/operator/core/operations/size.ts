@@ -40,8 +40,9 @@ export function sizeRequests(
   if (learner && !isExchanging) return shrink(learner, `the cluster needs only ${size}`);
   if (count === size) return [];
   const free = own.filter(({ name }) => !isFenced(others, name)).toReversed();
-  // A replacement chooses the member to remove. It waits for all the others, so one that is down
-  // goes instead, unless a new member would have its trouble too.
+  // During a replacement, that operation chooses the member to remove, and waits until all other
+  // members are healthy. So a member that is down is removed instead, unless a new member would
+  // have the same problem.
   const surplus =
     free.find((one) => isDown(input, one) && !(isExchanging && mayNeedNewTemplate(one))) ??
     (isExchanging
@@ -56,7 +57,10 @@ export function isFenced(requests: readonly OperationRequest[], name: string | u
   return requests.some(({ kind, member }) => kind === 'Fence' && member === name);
 }
 
-/** The recorded operation whose member has left. Its leftovers and its successor belong to it. */
+/**
+ * The recorded operation whose member has already left. Cleaning up after that member, and adding
+ * its successor, count as part of that operation.
+ */
 export function unfinishedOperation({ cluster, state }: PlanInput): Subject | undefined {
   const found = operationsIn(cluster.status).find(
     ({ memberID, phase }) =>

@@ -11,11 +11,14 @@ import { hasTemplate, templateHash } from './template.ts';
 
 /**
  * Keeps an older image off data that it cannot open. An image that crashes cannot be asked for its
- * format, so the tags decide. A release opens the data of all earlier ones, and a patch release
- * keeps the format. A server also refuses a newer format by itself.
+ * format, so the image tags decide. A release opens the data of all earlier releases, and a patch
+ * release keeps the format. A server also refuses a newer format by itself.
  */
 
-/** Undefined if the versions do not tell. */
+/**
+ * Whether release `reader` can open the data of release `writer`. Undefined if the versions do not
+ * tell.
+ */
 function opens(reader: number | undefined, writer: number | undefined): boolean | undefined {
   if (reader === undefined || writer === undefined) return undefined;
   if (reader >= writer) return true;
@@ -33,7 +36,10 @@ function releaseOf({ settings }: PlanInput, image: string): number | undefined {
   return found === null ? undefined : release(Number(found[1]), Number(found[2]));
 }
 
-/** Whether the image leaves data alone that it cannot open, as each does that reports a format. */
+/**
+ * Whether the image refuses to touch data that it cannot open. Every image that reports a data
+ * format does so.
+ */
 function guardsData(input: PlanInput, image: string): boolean {
   const good = input.cluster.status?.lastGoodTemplate;
   if (good?.image === image && good.dataFormat !== undefined) return true;
@@ -49,9 +55,12 @@ export function refusesData({ workload, pod, report }: MemberState): boolean {
 type DataImage = Omit<NonNullable<EtcdClusterStatus['dataImages']>[number], 'volume'>;
 
 /**
- * A pod may start and vanish between two passes, so a workload's image counts as soon as it is
- * given. It is marked as unstarted where the image itself may be the mistake: its first pod cannot
- * pull it, or is refused while no other member has run it. That is likely, and no proof.
+ * Tracks which image may have written to the member's volume. A pod may start and vanish between
+ * two passes, so a workload's image counts as soon as it is set.
+ *
+ * The image is marked as unstarted if the image itself may be the mistake: the first pod cannot
+ * pull it, or the pod is refused and no other member has run the image. That makes it likely that
+ * the image never ran, but does not prove it.
  */
 export function dataImageOf(
   { cluster }: PlanInput,
@@ -88,7 +97,7 @@ export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] 
   const present = input.state.members.flatMap((member) =>
     member.volume ? [{ volume: member.volume.id, ...dataImageOf(input, member) }] : [],
   );
-  // A withdrawn restore brings back the volumes that it has set aside.
+  // If a restore is withdrawn, the volumes that it has set aside return, so their images are kept.
   const { restoring, dataImages = [] } = input.cluster.status ?? {};
   const aside = dataImages.filter(
     ({ volume }) => restoring && !present.some((one) => one.volume === volume),
@@ -98,9 +107,12 @@ export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] 
 
 /**
  * The image that the member must keep as long as it has its volume; undefined if it may get the
- * wanted one. Where the tags do not tell, a rollback assumes the worst, unless the member's own
- * image refuses the data; a manifest is obeyed. This holds for founders too: they may have restored
- * a backup, or be serving clients while the operator cannot reach them.
+ * wanted image.
+ *
+ * If the tags do not tell whether the wanted image opens the data, a change of the manifest is
+ * obeyed. A rollback instead assumes the worst, unless the member's own image refuses the data.
+ * This holds for founders too: they may have restored a backup, or be serving clients while the
+ * operator cannot reach them.
  */
 export function requiredImage(input: PlanInput, member: MemberState): string | undefined {
   const { cluster, state, requestedUpdate, settings } = input;
@@ -114,7 +126,10 @@ export function requiredImage(input: PlanInput, member: MemberState): string | u
   return (isSafe ?? (requestedUpdate?.isHeld !== true || refusesData(member))) ? undefined : image;
 }
 
-/** The image that such a member's plan uses instead of the template's, whichever step starts it. */
+/**
+ * The `requiredImage` of a member, which replaces the template's image in every plan of that
+ * member.
+ */
 export function keptImage(
   input: PlanInput,
   name: string,

@@ -5,14 +5,16 @@ import type { StepInput } from '../step.ts';
 type Seen = Pick<StepInput, 'cluster'> & { readonly observed: Pick<Observed, 'workloads'> };
 
 /**
- * A new cluster takes the operator's default requests and keeps them, so that a change of the
- * setting restarts no member. The status and the workloads both record them, and either is enough.
- * They yield to the namespace's policies; to a later one only once a pod is refused, because that
- * takes a rolling restart.
+ * Returns the default resource requests of the members. A new cluster takes the operator's defaults
+ * and keeps them, so that a change of that setting restarts no member. The status and the workloads
+ * both record them, and either record is enough.
+ *
+ * A resource that the namespace's policies govern gets no default. A policy that is added later
+ * counts only once a pod is refused, because dropping a request needs a rolling restart.
  */
 export function defaultRequestsOf(input: StepInput): DefaultRequests | undefined {
   const { governedResources } = input.observed;
-  // Without knowledge of the policies, a request might keep a pod from being admitted.
+  // If the policies are unknown, a request might keep a pod from being admitted, so none is made.
   const offered = governedResources && input.settings.defaultRequests;
   const requests = isNew(input) ? offered : recordedRequests(input);
   const kept = Object.entries(requests ?? {}).filter(
@@ -21,7 +23,10 @@ export function defaultRequestsOf(input: StepInput): DefaultRequests | undefined
   return kept.length > 0 ? Object.fromEntries(kept) : undefined;
 }
 
-/** An empty map overrules the workloads that still have the requests that were given up. */
+/**
+ * Once all default requests are dropped, the status records an empty map. That overrules the
+ * workloads that still have the old requests.
+ */
 export function requestsForStatus(input: StepInput): DefaultRequests | undefined {
   return defaultRequestsOf(input) ?? (recordedRequests(input) && {});
 }

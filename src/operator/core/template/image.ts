@@ -2,8 +2,9 @@ import { isReplica, replicaStatusOf } from '../../api/cluster/replica.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 
 /**
- * Chooses the members' image. An unsupported release stays where it runs, and a failed upgrade
- * returns to it. It replaces no other image. A replica never gets one that would ignore its role.
+ * Chooses the members' image. Members keep an unsupported release that they already run, and a
+ * failed upgrade returns to it, but such a release never replaces another image. A replica never
+ * gets an image that is too old to know its role.
  */
 export function memberImage(
   cluster: EtcdCluster,
@@ -12,7 +13,8 @@ export function memberImage(
 ): string {
   const asked = askedImage(cluster, defaultImage, present);
   if (!hasUnsupportedTag(asked, defaultImage)) return asked;
-  // No member runs during a new seed, and a refused image is no reason for an update.
+  // No member runs during a new seed, so the last good image counts as the running image. An image
+  // that is refused must not cause an update.
   const good = cluster.status?.lastGoodTemplate?.image;
   const kept = present ?? good;
   const chosen = asked === good ? asked : (kept ?? asked);
@@ -21,7 +23,10 @@ export function memberImage(
   return fitting ?? defaultImage;
 }
 
-/** Until a member has told the role, this counts as a replica unless an older image is running. */
+/**
+ * Until a member has reported the role, a cluster with `spec.replica` counts as a replica, unless
+ * it runs an image from before replicas.
+ */
 function mayBeReplica(cluster: EtcdCluster, defaultImage: string, present: string | undefined) {
   if (isReplica(cluster)) return true;
   if (cluster.spec.replica === undefined || replicaStatusOf(cluster) !== undefined) return false;
@@ -40,8 +45,8 @@ export function predatesReplicas(image: string, defaultImage: string): boolean {
 }
 
 /**
- * The image that the manifest asks for. `defaultImage` is the operator's own, which holds both
- * programs. The running image, `present`, stays while it satisfies the manifest, so upgrading or
+ * The image that the manifest asks for. `defaultImage` is the operator's own image, which also has
+ * the server. The running image, `present`, stays while it satisfies the manifest, so upgrading or
  * moving the operator restarts no cluster.
  */
 export function askedImage(

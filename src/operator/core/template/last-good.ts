@@ -28,7 +28,10 @@ export function isRollingOut(update: UpdateStatus | undefined): boolean {
   return update?.phase === 'Canary' || update?.phase === 'Rolling';
 }
 
-/** The cluster as the pods of backups and trial restores must see it: they copy its settings. */
+/**
+ * The cluster with the settings that its members run, even while an update is held back. The pods
+ * of backups and trial restores copy these settings.
+ */
 export function withRunningSettings(cluster: EtcdCluster): EtcdCluster {
   const update = cluster.status?.update;
   const good = update && !isRollingOut(update) && lastGoodOf(cluster);

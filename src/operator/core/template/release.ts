@@ -12,13 +12,15 @@ export function release(major: number, minor: number): number {
 /** The oldest release whose members the operator supports. */
 export const releaseMin = release(0, 9);
 
-/** Reads `FailoverReport.release`, in which members before 0.9 say `earlier`. That gives 0. */
+/** Parses `FailoverReport.release`. Members before 0.9 report `earlier`, which gives 0. */
 export function releaseIn(reported: string): number {
   const [, major = 0, minor = 0] = /^(\d+)\.(\d+)/.exec(reported) ?? [];
   return release(Number(major), Number(minor));
 }
 
-/** The oldest release that members on this image report; undefined if none ever has. */
+/**
+ * The oldest release that the members with this image report; undefined if none ever has reported.
+ */
 export function reportedRelease(
   input: { cluster: EtcdCluster; observed: Observed; state: { members: readonly MemberState[] } },
   image: string,
@@ -31,14 +33,14 @@ export function reportedRelease(
   return oldest ?? recordedRelease(input.cluster, image);
 }
 
-/** The status has an earlier report, for the times when no stream is open. */
+/** The release that the status has recorded, for the times when no stream is open. */
 function recordedRelease({ status }: EtcdCluster, image: string): string | undefined {
   return status?.lastGoodTemplate?.image === image ? status.lastGoodTemplate.release : undefined;
 }
 
 /**
- * The image of the pods that back up and restore members which run `image`. The operator cannot
- * read what the pods of an unsupported release report, so it uses its own image for those.
+ * The image for the pods that back up and restore members which run `image`. If `image` is an
+ * unsupported release, the operator could not read those pods' reports, so it uses its own image.
  */
 export function backupImage(cluster: EtcdCluster, image: string, defaultImage: string): string {
   const recorded = recordedRelease(cluster, image);

@@ -38,13 +38,16 @@ export function desiredTemplate(input: StepInput, tls: TlsState): MemberTemplate
   };
 }
 
-/** Removing the annotation restarts nothing: the members' value then stands. */
+/** Removing the annotation restarts nothing, because the members then keep their recorded value. */
 function lastRestart({ cluster, observed }: StepInput): string | undefined {
   const recorded = observed.workloads.flatMap(({ template }) => template?.restartedAt ?? []);
   return cluster.metadata.annotations[annotationKeys.restartedAt] || recorded.sort().at(-1);
 }
 
-/** A cluster that has run keeps its way, because its files belong to those IDs. */
+/**
+ * Whether the platform assigns the user IDs. A cluster that has run keeps its setting, because its
+ * files belong to those IDs.
+ */
 function hasAssignedIds({ cluster, observed: { workloads }, settings }: StepInput): boolean {
   const hasRun =
     formedClusterId(cluster) !== '' ||
@@ -55,7 +58,7 @@ function hasAssignedIds({ cluster, observed: { workloads }, settings }: StepInpu
   );
 }
 
-/** Hashes the pod that this template gives a member without a name. */
+/** Hashes the pod that this template renders for a placeholder member. */
 export const templateHash = memoized(
   ({ metadata: { namespace, name, uid }, spec }: EtcdCluster, template: MemberTemplate) =>
     JSON.stringify([namespace, name, uid, spec, template]),
@@ -74,8 +77,9 @@ function renderedHash(cluster: EtcdCluster, template: MemberTemplate): string {
 }
 
 /**
- * Both templates are rendered by this operator, so an upgrade that changes the rendering restarts
- * no member. Such a change reaches a member at its next restart.
+ * Whether the workload has the wanted template. This operator renders both templates, so an
+ * operator upgrade that changes the rendering restarts no member. Such a change reaches a member at
+ * its next restart.
  */
 export function hasTemplate(
   cluster: EtcdCluster,

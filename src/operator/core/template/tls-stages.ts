@@ -40,7 +40,8 @@ export function tlsStateOf(
   const getsCertificates =
     lacksCertificates && spec.tls?.peer !== undefined && hasCertificates(input, 'peer');
   const next = getsCertificates ? 'tls' : stageOf(input, 'peer', known, hasFormed);
-  // This holds until the last closed port has opened, also while the spec asks for no TLS.
+  // The peer port stays at `both` until the last TLS-only port has opened, even if the spec asks
+  // for no TLS.
   const opensPeerPort = next !== 'plain' && needsPlainPeers(input, urls, lacksQuorum);
   // An older copy of a workload may be plain although the peer URLs have not changed yet.
   const keepsCertificates =
@@ -66,8 +67,8 @@ export function tlsStateOf(
 }
 
 /**
- * An only member that fails with its first certificates has no quorum to confirm its peer URL. It
- * has no peers either, so the rollback of its update can take them away again.
+ * The only member of a cluster may fail with its first certificates. It then has no quorum to
+ * confirm its peer URL. It has no peers either, so a rollback may remove the certificates anyway.
  */
 function undoneWithoutQuorum({ cluster, observed }: StepInput): (() => boolean) | undefined {
   const isRolledBack = cluster.status?.update?.phase === 'RolledBack';
@@ -84,8 +85,8 @@ export function wantedStage({ spec }: EtcdCluster, port: TlsPort): TlsStage {
 }
 
 /**
- * Clients get the spec's scheme only once every member serves it. After that they keep it, also
- * while a member restarts for another reason.
+ * Whether the status gives clients https URLs. Clients get the spec's scheme only once every member
+ * serves it. After that they keep it, even while a member restarts for another reason.
  */
 function namesHttps(input: StepInput, next: TlsStage): boolean {
   const { spec, status } = input.cluster;
@@ -94,7 +95,7 @@ function namesHttps(input: StepInput, next: TlsStage): boolean {
   const wantsTls = next === 'both' ? isWanted : next === 'tls';
   const [goal, other] = wantsTls ? (['tls', 'plain'] as const) : (['plain', 'tls'] as const);
   const stages = stagesOf(input, 'client');
-  // A restore learns the scheme from its backup. No client has been given the other one yet.
+  // A restore learns the scheme from its backup, and no client has been given the other scheme yet.
   if (client?.isDefault && !status?.clusterID && !stages.has(other)) return wantsTls;
   const namesOther = status?.endpoints.client.startsWith(wantsTls ? 'http:' : 'https:') === true;
   // A pod outlives its workload for a moment, as when the cluster hibernates.
@@ -124,7 +125,8 @@ function stageOf(
   const goal = wantedStage(input.cluster, port);
   const stages = stagesOf(input, port);
   if (stages.size === 0) return hasFormed ? stageWithoutWorkloads(input, port, goal) : goal;
-  // An older copy of a workload must not reopen a port that any member or pod has closed.
+  // An older copy of a workload must not reopen a port to plain text once any member or pod has
+  // made it TLS only.
   const pods = input.observed.pods.filter(isKept);
   const isClosed = stages.has('tls') || pods.some((pod) => stageNow(pod, port) === 'tls');
   if (goal === 'tls' && hasFormed && isClosed) return goal;
@@ -139,8 +141,9 @@ function stageOf(
 }
 
 /**
- * With every workload gone, only the status remembers a stage. It may be outdated or missing, so it
- * never opens a port, except in a takeover, where it describes the old members that are serving.
+ * With every workload gone, only the status remembers a stage. The status may be outdated or
+ * missing, so it never opens a port to plain text. The exception is a takeover, where the status
+ * describes the old members that are serving.
  */
 function stageWithoutWorkloads(input: StepInput, port: TlsPort, goal: TlsStage): TlsStage {
   if (goal === 'both') return goal;
@@ -176,7 +179,7 @@ function namesAt({ observed }: StepInput, stage: TlsStage): readonly string[] {
   );
 }
 
-/** Whether any member's data has an http peer URL for this one. */
+/** Whether any member's data has an http peer URL for the named member. */
 function isListedPlain(input: StepInput, name: string): boolean {
   const own = identityOf(input, name)?.peerUrl;
   return input.observed.views.flatMap(storedPeerUrls).some((url) => url === own);
@@ -196,9 +199,10 @@ function runsPlainOnSecuredData(input: StepInput): boolean {
 }
 
 /**
- * Whether the members' data still has http peer URLs, as that of a plain cluster does when it is
- * recreated or woken with TLS. A closed port opens only if half of them say so and lack a quorum;
- * with a quorum the URLs are simply changed.
+ * Whether the peer port must accept plain text, because the members' data still has http peer URLs.
+ * That happens if a plain cluster is recreated or woken with TLS. A TLS-only port opens only if
+ * there is no quorum and at least half of the members have such URLs. With a quorum, the URLs are
+ * simply changed.
  */
 function needsPlainPeers(
   input: StepInput,
@@ -207,17 +211,20 @@ function needsPlainPeers(
 ): boolean {
   const lists = confirmed ? [confirmed] : input.observed.views.map(storedPeerUrls);
   const plain = lists.filter((urls) => hasOwnUrl(input, urls, 'plain'));
-  // Silence does not show that the URLs have changed, so a change that is under way pauses.
+  // If no member answers, the URLs may not have changed yet, so a change in progress pauses.
   const isUnknown = lacksQuorum && lists.flat().length === 0;
   if (stagesOf(input, 'peer').has('both'))
     return isUnknown ? recordedStage(input, 'peer') === 'both' : plain.length > 0;
-  // A member without a volume says nothing, and an emptied one shows that only once it has a peer.
+  // Only members with a volume are counted. A member without a volume never answers, and an emptied
+  // volume is detected only once its member reaches a peer.
   const { length: volumes } = input.observed.volumes.filter(({ isRetained }) => !isRetained);
   const asked = plain.map(({ length }) => Math.min(length, volumes > 1 ? volumes : length));
   return lacksQuorum && asked.some((count) => count > 1 && plain.length >= count / 2);
 }
 
-/** The URL of a member that was added by hand changes no port. */
+/**
+ * Whether a managed member has a URL with this scheme. Members that were added by hand are ignored.
+ */
 function hasOwnUrl(input: StepInput, urls: readonly string[], scheme: Goal): boolean {
   const isOwn = (url: string) =>
     input.observed.workloads.some(

@@ -30,7 +30,8 @@ export function volumeGrowth({ spec }: EtcdCluster, state: ClusterState): Volume
   const own = ownMembers(state);
   const volumes = boundVolumes(state);
   const maxBytes = valueOf(autoGrow.max);
-  // A request above the limit came from the manifest, and counts only while it stands there.
+  // A request above `autoGrow.max` came from the manifest, and counts only while the manifest has
+  // it.
   const pending = volumes
     .filter((volume) => isGrowing(volume) && volume.resizeFailure !== 'refused')
     .map(({ sizeRequest }) => sizeRequest)
@@ -56,7 +57,10 @@ export function volumeGrowth({ spec }: EtcdCluster, state: ClusterState): Volume
   return { size: bytes >= maxBytes ? autoGrow.max : textOf(bytes), isAtLimit: false };
 }
 
-/** The size for a new member: the wanted one, or if its class fails to give that, what others have. */
+/**
+ * The volume size for a new member. It is the wanted size or, if the storage class has failed to
+ * provide that, the size of the other members' volumes.
+ */
 export function newVolumeSize(cluster: EtcdCluster, state: ClusterState): string {
   const { size } = volumeGrowth(cluster, state);
   const { storageClassName } = cluster.spec.storageSpec;
@@ -71,22 +75,27 @@ export function newVolumeSize(cluster: EtcdCluster, state: ClusterState): string
   return isRefused ? largest(alike.map(providedSize)) : size;
 }
 
-/** The claim's request, or the size before it while an expansion is unfinished. */
+/** The claim's request or, while an expansion is unfinished, its size before the expansion. */
 export function providedSize(volume: ObservedVolume): string {
   return isGrowing(volume) ? textOf(volume.bytes ?? 0) : volume.sizeRequest;
 }
 
-/** Kubernetes lowers a request only to more than the capacity. The least step keeps the quota. */
+/**
+ * Kubernetes lets a request be lowered only to more than the capacity. The smallest such step is
+ * used, so that the quota stays the same.
+ */
 export function loweredRequest({ bytes = 0 }: ObservedVolume, wanted: string): string {
   return largest([wanted, textOf(bytes + kib)]);
 }
 
 /**
- * The largest disk that the member's full file system may be on; 0 if it has room. This follows
- * from the report alone, so one that predates an expansion causes no second one.
+ * The size of the largest disk that the member's full file system may be on; 0 if it has room. It
+ * is computed from the member's report alone, so a report from before an expansion causes no second
+ * expansion.
  */
 function fullDiskBytes({ fullVolumeBytes, volume }: MemberState): number {
-  // A larger file system is shared, as a node's is, and no expansion adds to it.
+  // A file system that is larger than the volume is shared, for example with the node, and no
+  // expansion would add to it.
   if (fullVolumeBytes === undefined || fullVolumeBytes > (volume?.capacityBytes ?? 0)) return 0;
   return fullVolumeBytes * (1 + overheadMax.share) + overheadMax.bytes;
 }
