@@ -15,9 +15,9 @@ export type AccessFile = AccessVersion & {
   readonly number: number;
   /** True for the kind `users`, false for `rights`. */
   readonly hasPasswords: boolean;
-  /** The cluster still had the users before these after this revision was written. */
+  /** The cluster still had the previous users after this revision was written. */
   readonly first: number;
-  /** The cluster's revision when these were read. */
+  /** The cluster's revision when these users were read. */
   readonly last: number;
   readonly fromMs: number;
 };
@@ -51,7 +51,7 @@ export function accessFilesIn(stored: readonly { readonly name: string }[]): rea
   return files.toSorted((a, b) => a.number - b.number);
 }
 
-/** Of two with one version, the one with passwords is the later. */
+/** Of two records with the same version, the record with passwords counts as the later. */
 export function byVersion(a: AccessFile, b: AccessFile): number {
   return compareVersions(a, b) || Number(a.hasPasswords) - Number(b.hasPasswords);
 }

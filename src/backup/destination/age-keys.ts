@@ -1,6 +1,6 @@
 /**
- * Reads age keys from flags, files and variables. A message names where a key stands and never
- * repeats it, because any line may be a private key in the wrong place.
+ * Reads age keys from flags, files and variables. A message says where a key was found and never
+ * quotes it, because any line may be a private key in the wrong place.
  */
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';

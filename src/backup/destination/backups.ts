@@ -19,7 +19,7 @@ export function snapshotFile({ name, metadata }: Omit<Backup, 'isWhole'>): strin
 /** The backup itself is damaged, as opposed to being unreachable. */
 export class DamagedBackup extends Error {
   override readonly name = 'DamagedBackup';
-  /** For a file of changes, the last revision before it. */
+  /** For a damaged file of changes, the last revision before that file. */
   soundRevision: number | undefined;
 }
 

@@ -57,7 +57,7 @@ export class Claim {
     this.#stopRenewing = clock.every(renewMs, () => this.#renew());
   }
 
-  /** Throws if another save considered this one dead and removed its files. */
+  /** Throws if another save has considered this save dead and removed its files. */
   async assertHeld(): Promise<void> {
     this.#stopRenewing();
     await this.#renewal;
@@ -66,7 +66,7 @@ export class Claim {
     throw new Error('this save stalled for too long, and another save removed its files');
   }
 
-  /** A claim that cannot be removed is a leftover, as after a kill. */
+  /** If the claim cannot be removed, a later save cleans it up, as it does after a kill. */
   async release(failed: (error: Error) => void = () => {}): Promise<void> {
     this.#stopRenewing();
     await this.#renewal;
@@ -96,9 +96,9 @@ export class Claim {
 }
 
 /**
- * Removes the leftovers of killed saves and returns their names. That happens at once for a process
- * of this machine or an earlier attempt of the same request, and otherwise when the claim is old by
- * the store's clock.
+ * Removes the leftovers of killed saves and returns their names. A save counts as killed at once if
+ * its process on this machine has ended, or if it was an earlier attempt of the same request. Any
+ * other save counts as killed when its claim is old by the store's clock.
  */
 export async function removeLeftovers(
   { store, machine }: Claimant,
@@ -114,8 +114,9 @@ export async function removeLeftovers(
     const text = await store.readText(file.name);
     if (text === undefined || !isDead(text, nowMs - file.modifiedMs, { machine, request }))
       continue;
-    // A backup with valid metadata is complete, and only its claim is left over. The file may be
-    // truncated: the claim is released only after the metadata is fully on disk.
+    // A backup with valid metadata is complete, and only its claim is left over. The metadata is
+    // parsed because it may be truncated: the claim is released only after the metadata is fully on
+    // disk.
     const isWhole = maybeParseMetadata(await store.readText(name + metadataSuffix)) !== undefined;
     if (!isWhole) {
       // Some S3 servers find an unfinished upload only by its whole name.
@@ -128,7 +129,9 @@ export async function removeLeftovers(
   return removed;
 }
 
-/** Removes every backup that is marked for it, by this process or by one that was killed. */
+/**
+ * Removes every backup that is marked for removal, whether by this process or by a killed process.
+ */
 export async function finishRemovals(store: Store, stop: AbortSignal): Promise<void> {
   const names = (await store.list()).map(({ name }) => name);
   for (const mark of names.filter((name) => name.endsWith(removalSuffix))) {

@@ -31,7 +31,7 @@ const chunkBytes = 64 * 1024;
 /** The library keeps a header in memory. This is room for two thousand post-quantum keys. */
 const headerBytesMax = 4 * 1024 * 1024;
 
-/** Reads and checks the keys, of whichever of the two sets of flags the command has. */
+/** Reads and checks the public keys, the private keys or both, depending on the command's flags. */
 export async function encryptionOf(call: Call): Promise<Encryption> {
   return encryptionWith(await recipientsOf(call), await identitiesOf(call));
 }
@@ -126,7 +126,7 @@ async function* decrypt(chunks: Chunks, what: string, identities: readonly Ident
   }
 }
 
-/** What `age` encrypted without `zstd` passes unchanged. */
+/** Decompresses zstd. A file that was encrypted without compression passes unchanged. */
 async function* decompressed(stream: ReadableStream<Uint8Array>): Chunks {
   const rest = stream.values();
   // A first chunk of age is full, or it is the whole content.
@@ -144,7 +144,7 @@ function through(chunks: Chunks, transform: Transform): Chunks {
   return pipeline(chunks, transform, () => undefined);
 }
 
-/** No given key opens a file. `inFields` says so to the author of a manifest. */
+/** No given key opens a file. `inFields` is the same message for the author of a manifest. */
 export class WrongKey extends Failure {
   readonly inFields: string;
 

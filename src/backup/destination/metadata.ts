@@ -3,7 +3,7 @@ import { maybeParseId } from '../../proto/ids.ts';
 import { fieldsIn, isOfHistory, type OfHistory } from './record.ts';
 
 export type BackupMetadata = OfHistory & {
-  /** 2 for an encrypted backup, which earlier releases must not take for a damaged one. */
+  /** 2 for an encrypted backup, which earlier releases must not mistake for a damaged backup. */
   readonly format: 1 | 2;
   readonly savedAt: string;
   /** In hexadecimal, as etcd shows it. */
@@ -13,17 +13,21 @@ export type BackupMetadata = OfHistory & {
   readonly version: string;
   /** The snapshot holds every change up to this revision, and possibly a few later ones. */
   readonly revision: number;
-  /** The member's HashKV at this revision; the key count is the member's too. */
+  /** The member's HashKV at this revision. The count of keys also comes from the member. */
   readonly hash: number;
   readonly compactRevision: number;
   readonly keys: number;
-  /** The member gave no hash and count that fit the snapshot; both are 0. */
+  /** Set if the member gave no hash and key count that fit the snapshot. Both are then 0. */
   readonly hasNoFigures?: true;
-  /** How that hash compared with another member's; absent if none gave a comparable one. */
+  /**
+   * How that hash compared with other members' hashes; absent if no member gave a comparable hash.
+   */
   readonly comparison?: 'equal' | 'different';
   /** The names of those members. */
   readonly comparedWith?: string;
-  /** The history already had a later backup, so changes after this one may have been pruned. */
+  /**
+   * Set if the history already had a later backup, so the changes after this backup may be pruned.
+   */
   readonly isBehind?: true;
   readonly bytes: number;
   /** The checksum of the stored file, as `sha256sum` prints it. */

@@ -8,19 +8,25 @@ import { isHistoryId } from '../../base/reports/history-summary.ts';
 
 export type HistoryRecord = {
   readonly format: 1;
-  /** Its number in four digits, then four that tell it from those of other destinations. */
+  /**
+   * The history's number in four digits, and then four characters that distinguish it from the
+   * histories of other destinations.
+   */
   readonly id: string;
   readonly clusterId: string;
-  /** How it began: the `kind` of its members' origin. */
+  /** How the history began: the `kind` of its members' origin, such as `founded` or `restored`. */
   readonly began: string;
   /** Up to this revision, and perhaps beyond, its data is the parent's. */
   readonly parent?: { readonly history: string; readonly revision: number };
-  /** It began with one prefix of this cluster, which backs up here too (families.ts). */
+  /**
+   * The ID of the cluster from which one prefix was restored to begin this history. Set only if
+   * that cluster backs up to this destination too (families.ts).
+   */
   readonly movedFrom?: string;
-  /** A bump skipped the revisions between the parent's and this one. */
+  /** A bump skipped the revisions between the parent's revision and this revision. */
   readonly bumpedRevision?: number;
   /**
-   * The histories that were given up for this one, each with its last revision at that time. One
+   * The histories that this history replaces, each with its last revision at that time. A history
    * that has grown since belongs to a cluster that still runs.
    */
   readonly replaces: Readonly<Record<string, number>>;
@@ -29,14 +35,14 @@ export type HistoryRecord = {
   readonly mark?: Mark;
 };
 
-/** What a cluster looked like, by which a later save or stream recognises it. */
+/** A record of a cluster's state, by which a later save or stream recognises the cluster. */
 export type Mark = {
   readonly revision: number;
   /** 0 if the member had no quorum. */
   readonly term: number;
   /**
-   * At most the raft index minus the revision. No entry makes two revisions, so the difference
-   * never falls within one history.
+   * A lower bound of the raft index minus the revision. No entry makes two revisions, so the
+   * difference never falls within one history.
    */
   readonly indexAhead: number;
   /** The id of each member's origin, by member id; empty for Go etcd. */

@@ -79,7 +79,7 @@ export function changesFilesIn(stored: readonly StoredFile[]): readonly ChangesF
   return files.toSorted(byRevision);
 }
 
-/** Of two that begin alike, the wider comes first. */
+/** Of two spans with the same first revision, the longer comes first. */
 export function byRevision(a: Span, b: Span): number {
   return a.first - b.first || b.last - a.last;
 }
@@ -111,7 +111,10 @@ export function hasBegun({ metadata, files }: Series): boolean {
   return files.length > 0 || metadata.completeRevision > metadata.firstRevision;
 }
 
-/** False while it is not known whether the cluster was already past the starting revision. */
+/**
+ * Whether the series can map times to revisions. It cannot until it is known whether the cluster
+ * was already past the starting revision.
+ */
 export function hasTimes(series: Series): boolean {
   const { firstRevision, startedAt, completeAt } = series.metadata;
   return endOf(series).revision > firstRevision || completeAt !== startedAt;

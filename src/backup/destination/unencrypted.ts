@@ -14,7 +14,10 @@ export const unencryptedFlag: Flag = {
   about: `Write without a key, even beside encrypted backups (or ${unencryptedVariable}=true)`,
 };
 
-/** True if the command has no public key, and nothing says that this is meant. */
+/**
+ * True if the command has no public key, and neither the flag nor the variable says that this is
+ * intended.
+ */
 export function mayLackKey({ flags, session }: KeySources, { recipients }: Encryption): boolean {
   const isMeant = flags.isOn(unencryptedFlag.name);
   if (recipients.length === 0)
@@ -41,8 +44,8 @@ export async function refuseIfEncrypted(store: Store, remedy?: string): Promise<
 const snapshotName = /^(\d{4}-\d\d-\d\dT)(\d\d)(\d\d)(\d\d)Z-rev-(\d+)\.snapshot(?:\.zst\.age)?$/;
 
 /**
- * Whether the newest snapshot is encrypted, or newer changes are. Names decide, so that lost
- * metadata changes nothing.
+ * Whether the newest snapshot is encrypted, or newer changes are. The file names decide, so that
+ * the check still works if metadata is lost.
  */
 export function endsEncrypted(stored: readonly StoredFile[]): boolean {
   const snapshots = stored.flatMap(({ name }) => {

@@ -25,7 +25,9 @@ export type Catalog = {
   readonly nextNumber: number;
   /** Snapshots and series whose metadata is lost or unreadable. They are in no history. */
   readonly orphans: readonly string[];
-  /** Records of users that outlived their series, as they do when 0.8.0 prunes it. */
+  /**
+   * Records of users that have outlived their series, which happens when 0.8.0 prunes the series.
+   */
   readonly leftovers: readonly AccessFile[];
 };
 
@@ -45,7 +47,10 @@ export async function readCatalog(store: CatalogSource): Promise<Catalog> {
   return looksInconsistent ? await readOnce(store, texts) : first;
 }
 
-/** Files in `texts` are not read again: a newer one may name files that the listing lacks. */
+/**
+ * Files in `texts` are not read again, because a newer version may name files that the listing
+ * lacks.
+ */
 async function readOnce(
   store: CatalogSource,
   texts: Map<string, string | undefined>,
@@ -99,7 +104,7 @@ async function readOnce(
   return { histories, nextNumber, orphans: orphans.map(({ shown }) => shown), leftovers };
 }
 
-/** Every file that needs metadata, but those of a save or removal that has not ended. */
+/** Lists every file that needs metadata, except the files of an unfinished save or removal. */
 function orphansIn(
   stored: readonly StoredFile[],
   files: ReadonlyMap<string, readonly ChangesFile[]>,

@@ -61,7 +61,10 @@ export function summaryOf(
   };
 }
 
-/** Oldest first. If there are too many, those that were given up and have ended make room first. */
+/**
+ * Oldest first. If there are too many histories, those that were given up and have ended are
+ * dropped first.
+ */
 export function summariesOf(all: readonly History[], from: Viewpoint): readonly HistorySummary[] {
   const summaries = all.filter(({ end }) => end > 0).map((one) => summaryOf(all, one, from));
   const matters = (one: HistorySummary) => Number(!one.isGivenUp || one.isConcurrent === true);
@@ -105,7 +108,8 @@ export function rangesOf(history: History): readonly { range: HistoryRange; reas
       const reason = isStart
         ? series.metadata.reason || 'the stream started over'
         : 'change files are missing';
-      // Only the end of a span can be in reach: its changes lead on from there.
+      // If any revision of a span can be restored, its last can too, because the changes lead
+      // there.
       const reached = reach.find(({ first, last }) => first <= span.last && span.last <= last);
       const isEmptyStart =
         span.last === series.metadata.firstRevision && span.last < endOf(series).revision;

@@ -1,18 +1,22 @@
 /**
- * A cluster that was moved out of another by a key prefix may back up to that one's destination.
- * Its histories then are a family of their own, which neither replaces nor rivals the others: the
- * latest data there must never be one tenant's in place of all. No I/O.
+ * A cluster that was restored from one key prefix of another cluster (a moved tenant) may back up
+ * to the destination of that source. Its histories form a family of their own, which neither
+ * replaces the source's histories nor competes with them. Otherwise a restore of the latest data
+ * could give one tenant's keys in place of all keys. No I/O.
  */
 import type { History } from './histories.ts';
 
-/** The histories of this one's family. Without one, those of the clusters that were not moved. */
+/**
+ * The histories in the family of `history`. Without `history`, those of the clusters that were not
+ * moved.
+ */
 export function familyOf(all: readonly History[], history?: History): readonly History[] {
   const moved = movedIn(all);
   const own = history && moved.get(history.id);
   return all.filter(({ id }) => moved.get(id)?.clusterId === own?.clusterId);
 }
 
-/** What a cluster's saves and its stream report of the destination. */
+/** The histories that a cluster's saves and its stream report: those of the cluster's family. */
 export function familyOfCluster(all: readonly History[], id: string): readonly History[] {
   const last = all.findLast(({ clusterId }) => clusterId === id);
   return familyOf(all, last);
@@ -23,7 +27,10 @@ export function movedFromOf(all: readonly History[], { id }: History): string | 
   return movedIn(all).get(id)?.movedFrom;
 }
 
-/** For each history of a moved cluster or its successors, by ID: the one that the move began. */
+/**
+ * Maps the ID of each history of a moved cluster, or of its successors, to the history that the
+ * move began.
+ */
 function movedIn(all: readonly History[]): ReadonlyMap<string, History> {
   const moved = new Map<string, History>();
   const firstOfCluster = new Map<string, string>();

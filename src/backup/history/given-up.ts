@@ -1,6 +1,6 @@
 /**
- * A decision not to restore a history: `0002ab3f.2026-12-23T130000.000Z.given-up`.
- * The name says it all, so any reader that may list the destination sees it, and a crash leaves
+ * A decision not to restore a history: `0002ab3f.2026-12-23T130000.000Z.given-up`. The file name
+ * holds the whole decision, so any reader that may list the destination sees it, and a crash leaves
  * either the whole decision or none.
  */
 import type { StoredFile } from '../destination/store.ts';

@@ -10,7 +10,7 @@ export type History = HistoryRecord & {
   readonly series: readonly Series[];
   /** The last revision that was stored, even if it cannot be restored now; 0 for none. */
   readonly end: number;
-  /** When a person has last given it up. */
+  /** When a person last gave this history up. */
   readonly givenUpMs?: number | undefined;
 };
 
@@ -23,7 +23,10 @@ type Found = {
 type Item = Backup | Series;
 type Growing = HistoryRecord & { backups: Backup[]; series: Series[]; end: number };
 
-/** Oldest first. `taken` are the numbers of all records, also of those that cannot be read. */
+/**
+ * Returns the histories, oldest first. `taken` has the numbers of all history records, including
+ * those that cannot be read.
+ */
 export function groupIntoHistories(found: Found, taken: readonly number[]): readonly History[] {
   const histories = new Map(found.records.map((one) => [one.id, emptyHistory(one)]));
   const adopted = new Map(
@@ -68,7 +71,9 @@ export function withItem(history: History, item: Item): History {
   return add({ ...history, backups: [...history.backups], series: [...history.series] }, item);
 }
 
-/** Changes the history, because a copy for each of thousands of items takes quadratic time. */
+/**
+ * Modifies `history` in place, because a copy for each of thousands of items takes quadratic time.
+ */
 function add(history: Growing, item: Item): Growing {
   if ('isWhole' in item) {
     history.backups.push(item);
@@ -80,7 +85,10 @@ function add(history: Growing, item: Item): Growing {
   return history;
 }
 
-/** A series comes after its base, and before the backup that it saves in the same second. */
+/**
+ * Within one second, a series comes after the backup that is its base, and before a backup that it
+ * saves itself.
+ */
 function byTime(a: Item, b: Item): number {
   const timeOf = (item: Item): number =>
     'isWhole' in item
@@ -92,7 +100,10 @@ function byTime(a: Item, b: Item): number {
 /** The reasons with which 0.2.0 began a series after the cluster's revisions had changed. */
 const otherRevisions = /is another one than before$|and was at \d+ before$/;
 
-/** For what 0.2.0 wrote: in the order of time, a history goes on while its revisions rise. */
+/**
+ * Groups the files of 0.2.0, which name no history. Taken in order of time, they belong to one
+ * history for as long as their revisions rise.
+ */
 function continues(item: Item, { end, series }: History): boolean {
   if (!('isWhole' in item)) {
     const hasDiverged = series.length > 0 && otherRevisions.test(item.metadata.reason);
@@ -104,7 +115,10 @@ function continues(item: Item, { end, series }: History): boolean {
   return revision >= end || series.slice(-1).some(isDuring);
 }
 
-/** 0.2.0 gave a series a base only after it had compared that backup's hash with the cluster's. */
+/**
+ * Builds a record for files of 0.2.0. That release gave a series a base backup only after it had
+ * compared the backup's hash with the cluster's, so the base proves the parent.
+ */
 function guessedRecord(id: string, item: Item, earlier: readonly History[]): HistoryRecord {
   const { clusterId } = item.metadata;
   const record = { format: 1, id, clusterId, began: 'unknown', replaces: {}, adopts: [] } as const;
@@ -132,15 +146,15 @@ export function sharedWith(all: readonly History[], history: History, ancestor: 
   return shared;
 }
 
-/** Whether a newer history with an intact backup goes on from this one's last revision. */
+/** Whether a newer history with an intact backup continues from this history's last revision. */
 export function isContained(all: readonly History[], { id, end }: History): boolean {
   const newer = all.filter((one) => one.id > id && one.backups.some(isIntact));
   return newer.some((one) => Math.max(1, sharedWith(all, one, id)) >= end);
 }
 
 /**
- * The id of the history that made this revision of `history`: itself or an ancestor. Undefined if
- * it has no such revision.
+ * The id of the history in which this revision of `history` was written: `history` itself or an
+ * ancestor. Undefined if `history` has no such revision.
  */
 export function historyOfRevision(
   all: readonly History[],
@@ -152,7 +166,7 @@ export function historyOfRevision(
     return revision >= bumpedRevision && revision <= end ? id : undefined;
   }
   const before = all.find((one) => one.id === parent.history);
-  // The parent had every revision up to the point, whatever is left of it.
+  // The parent had every revision up to the branching point, even if they are no longer stored.
   return before
     ? historyOfRevision(all, { ...before, end: parent.revision }, revision)
     : parent.history;

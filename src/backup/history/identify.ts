@@ -1,6 +1,7 @@
 /**
- * Finds the history of a running cluster, and begins a new one where it has none. In doubt it is a
- * new one: that costs a question at the restore, while a wrong guess would give other data.
+ * Finds the history of a running cluster, and begins a new history if the cluster has none. In
+ * doubt it begins a new history. That only costs a question at the restore, while a wrong guess
+ * would restore the wrong data.
  */
 import { isIntact } from '../destination/backups.ts';
 import {
@@ -26,11 +27,12 @@ const founderWait = { msMax: 120_000, pauseMs: 5_000 };
 type Look = { readonly catalog: Catalog; readonly seen: MemberProbe };
 
 /**
- * Finds the history, or the record of a new one. `left` names a history that the cluster is known
- * to have left.
+ * Finds the cluster's history, or returns the record for a new history. `left` names a history that
+ * the cluster is known to have left.
  *
  * Only the founder's origin names the source of a restore, and the operator restarts the founder
- * once. A record written meanwhile has no parent and stays a fork, so this waits for the founder.
+ * once. A record that is written during that restart would have no parent, and would stay a fork,
+ * so this waits for the founder.
  */
 export async function identify(
   { clock, stop, say }: Work,
@@ -60,7 +62,8 @@ async function identifyBy(
 ): Promise<History | HistoryRecord> {
   const { clusterId, mark } = seen;
   const own = histories.filter((one) => one.clusterId === clusterId);
-  // One that only a member without a quorum has filled may be a straggler's, so it comes last.
+  // A history that only a member without a quorum has written may come from a member that was left
+  // behind, so it is tried last.
   const isDoubtful = (one: History): boolean => !isConfirmed(marksOf(one));
   const confirmed = own.filter((one) => !isDoubtful(one)).toReversed();
   for (const history of [...confirmed, ...own.slice(-1).filter(isDoubtful)]) {
@@ -71,7 +74,7 @@ async function identifyBy(
     clusterId,
     ...Object.values(mark.origins).toSorted().slice(0, 1),
   );
-  // Data that is put back from a copy has the origin of the history that it was copied in.
+  // Data that is put back from a copy still has the origin of the history in which it was copied.
   const isCopy = sharesOrigin(own.filter((one) => !isDoubtful(one)).flatMap(marksOf), seen);
   const origins = isCopy ? [] : seen.origins;
   const origin = origins.find(({ kind }) => kind !== 'unknown');
@@ -84,7 +87,7 @@ async function identifyBy(
   }
   const parent = began === 'founded' ? undefined : await parentOf(histories, { ...seen, origins });
   if (parent === undefined) return { ...record, ...bump };
-  // A member without a quorum may only be a straggler, so nothing is given up for it.
+  // A member without a quorum may only have been left behind, so its history replaces no other.
   const ids = seen.isCurrent ? [clusterId, parent.history.clusterId] : [];
   const { history, revision } = parent;
   const family = familyOf(histories, history);
@@ -106,10 +109,12 @@ export function judge(
 ): 'same' | 'other' | 'needs-proof' {
   if (contradicts(marks, end, seen)) return 'other';
   if (sharesOrigin(marks, seen)) return 'same';
-  // A member that restored, moved or forced this data would be known. A founder may have been down.
+  // If a member of this history had restored, moved or forced its data, the marks would have its
+  // origin. A founder's origin may be missing from them, because the founder was down.
   const kinds = seen.origins.map(({ kind }) => kind);
   if (['restored', 'moved', 'forced'].some((kind) => kinds.includes(kind))) return 'other';
-  // Go etcd has no origins. Once it has compacted, only the lack of a contradiction is left.
+  // Go etcd has no origins. Once it has compacted, no hash can be compared either, so it is enough
+  // that nothing contradicts the marks.
   return seen.isCurrent && isConfirmed(marks) && !kinds.includes('founded')
     ? 'same'
     : 'needs-proof';
@@ -119,7 +124,7 @@ function isConfirmed(marks: readonly Mark[]): boolean {
   return marks.some(({ term }) => term > 0);
 }
 
-/** Whether the cluster certainly has another history than the marks. */
+/** Whether the cluster certainly belongs to another history than the marks do. */
 export function contradicts(marks: readonly Mark[], end: number, seen: MemberProbe): boolean {
   const { origins } = seen.mark;
   const isRenewed = ([member, id]: [string, string]): boolean => {
@@ -132,7 +137,8 @@ export function contradicts(marks: readonly Mark[], end: number, seen: MemberPro
   const hasNewOrigin = seen.origins.some(
     ({ id, kind }) => renewed.includes(id) && kind !== 'unknown',
   );
-  // One member gets a new data directory when it is repaired; the others then vouch for it.
+  // A repaired member has a new data directory. That is no contradiction as long as another member
+  // still has an origin from the marks.
   if (hasNewOrigin || (renewed.length > 0 && !sharesOrigin(marks, seen))) return true;
   // A member without a quorum may lag, so only the marks that it has passed count.
   const passed = marks.filter(({ revision }) => seen.isCurrent || revision < seen.revision);
@@ -160,13 +166,19 @@ export function marksOf({
   );
 }
 
-/** Compares the newest backup that the member has passed; undefined if that proves nothing. */
+/**
+ * Compares the member's hash with that of the newest backup at or below its revision. Undefined if
+ * the comparison proves nothing.
+ */
 async function sharesBackup(history: History, seen: MemberProbe): Promise<boolean | undefined> {
   const [metadata] = comparable(history, seen);
   return metadata && (await seen.hasHash(metadata));
 }
 
-/** Newest first. All empty clusters are alike, so revision 1 proves nothing. */
+/**
+ * The backups whose hash can be compared, newest first. All empty clusters are alike, so revision 1
+ * proves nothing.
+ */
 function comparable({ backups }: History, seen: MemberProbe) {
   return backups
     .filter((backup) => isIntact(backup) && backup.metadata.hasNoFigures !== true)
@@ -210,7 +222,10 @@ export async function begin(
   return isOurs ? emptyHistory(found) : undefined;
 }
 
-/** Fixes the histories that were derived from files of 0.2.0, before any of those files goes. */
+/**
+ * Stores records for the histories that were derived from files of 0.2.0. This must happen before
+ * any of those files is removed.
+ */
 export async function adoptOlder(store: Store, { histories }: Catalog): Promise<void> {
   for (const { backups, series, end: _, givenUpMs: __, ...record } of histories) {
     if (record.adopts?.length !== 0) continue;

@@ -1,8 +1,9 @@
 /**
- * Which histories are current, and which clusters run side by side. No I/O.
+ * Decides which histories are current, and which clusters run side by side. No I/O.
  *
- * A restored cluster continues its parent's line. A drill looks just like a rebuild, except that
- * the original lives on, so another cluster's history is replaced only if it seems to have ended.
+ * A restored cluster continues the history that it was restored from, and the two form a line. A
+ * restore drill looks just like a real rebuild, except that the original cluster lives on. So a
+ * history of another cluster counts as replaced only if it seems to have ended.
  */
 import { maybeSite } from '../../base/reports/backup-site.ts';
 import { endOf } from '../destination/series.ts';
@@ -14,16 +15,17 @@ const minuteMs = 60_000;
 const roundingMs = 1_000;
 /** An idle stream records its time every 15 minutes. */
 const silenceMsMin = 20 * minuteMs;
-/** For a cluster with one snapshot, which shows no interval: a day, and time for the backup. */
+/** For a cluster with too few snapshots to show their interval: a day, plus time for the backup. */
 const silenceMsDefault = 26 * 60 * minuteMs;
 
 /**
- * The histories that hold data, and were neither replaced nor given up. More than one is a fork.
- * `site` is that of the cluster that asks.
+ * The histories that hold data, and were neither replaced nor given up. If there are several, the
+ * destination has a fork. `site` is the site of the cluster that asks.
  */
 export function currentOf(histories: readonly History[], site?: string): readonly History[] {
   const kept = histories.filter(({ end, givenUpMs }) => end > 0 && givenUpMs === undefined);
-  // An ancestor counts even if it was given up, or its own predecessors would return.
+  // An ancestor counts even if it was given up, or the histories that it replaced would be current
+  // again.
   const inLine = new Set(kept.map(({ id }) => id));
   for (const { id, parent } of histories.toReversed()) {
     if (parent !== undefined && inLine.has(id)) inLine.add(parent.history);
@@ -32,7 +34,10 @@ export function currentOf(histories: readonly History[], site?: string): readonl
   return kept.filter((one) => !successors.some((other) => replaces(other, one, site)));
 }
 
-/** For a request that names these histories, and for retention: giving one up removes no data. */
+/**
+ * Like `currentOf`, but ignores that a person has given histories up. This is for a request that
+ * names these histories, and for retention, because giving a history up removes no data.
+ */
 export function currentAmong(histories: readonly History[]): readonly History[] {
   const undecided = histories.map((one) => ({ ...one, givenUpMs: undefined }));
   const ids = currentOf(undecided).map(({ id }) => id);
@@ -54,7 +59,9 @@ function replaces(newer: History, older: History, site: string | undefined): boo
   return hasAll && isStreamed(older);
 }
 
-/** Whether another cluster has stored data at the same time as this one, and both still do. */
+/**
+ * Whether another cluster has stored data at the same time as this history's, and both still do.
+ */
 export function isConcurrent(all: readonly History[], history: History, nowMs: number): boolean {
   const overlaps = (other: History): boolean =>
     other.clusterId !== history.clusterId &&
@@ -63,7 +70,10 @@ export function isConcurrent(all: readonly History[], history: History, nowMs: n
   return familyOf(all, history).some((other) => overlaps(other) && isLive(other, nowMs));
 }
 
-/** It compares the clocks of two pods. If the older one's is ahead, that costs a question. */
+/**
+ * Whether `older` still stored data after the other history had begun. This compares the clocks of
+ * two pods. If the older pod's clock is ahead, a restore only has to ask which history to take.
+ */
 function hasOutlived(older: History, { backups, series }: History): boolean {
   const firstMs = Math.min(
     ...backups.map(({ metadata }) => Date.parse(metadata.savedAt)),
@@ -75,14 +85,14 @@ function hasOutlived(older: History, { backups, series }: History): boolean {
 function isLive(history: History, nowMs: number): boolean {
   const { backups, givenUpMs = -Infinity } = history;
   const times = backups.map(({ metadata }) => Date.parse(metadata.savedAt));
-  // A backup by hand shortens one interval, so the longest of the last few counts.
+  // A manual backup shortens one interval, so the longest of the last few intervals counts.
   const intervals = times.slice(1).map((ms, at) => ms - (times[at] ?? ms));
   const usualMs = intervals.length > 1 ? 2 * Math.max(...intervals.slice(-4)) : silenceMsDefault;
   const silenceMs = isStreamed(history) ? silenceMsMin : Math.max(silenceMsMin, usualMs);
   return lastStoredMs(history) > Math.max(givenUpMs, nowMs - silenceMs);
 }
 
-/** Whether a stream still ran at about the time of its last snapshot, or later. */
+/** Whether a stream still ran at about the time of the history's last snapshot, or later. */
 function isStreamed(history: History): boolean {
   const last = history.series.at(-1);
   return last !== undefined && endOf(last).atMs > lastStoredMs(history) - silenceMsMin;
@@ -95,7 +105,7 @@ export function lastStoredMs({ backups, series }: History): number {
   );
 }
 
-/** Undefined if it was backed up without the operator, or by a release before 0.8. */
+/** Undefined if the history was backed up without the operator, or by a release before 0.8. */
 export function siteOf({ backups, series }: History): string | undefined {
   return maybeSite(
     [...series, ...backups].findLast(({ metadata }) => metadata.site)?.metadata.site,

@@ -6,8 +6,9 @@ import type { Work } from '../work/work.ts';
 import type { History } from './histories.ts';
 
 /**
- * Returns the revisions up to `most` that fit the time: none if no stream ran, and several if that
- * time came twice or fell into an interruption. Throws if a file that would tell is missing.
+ * Returns the revisions up to `most` that fit the time. There are none if no stream ran then. There
+ * are several if the clock showed that time twice, or if the stream was interrupted then. Throws if
+ * a change file that is needed to decide is missing.
  */
 export async function momentsAt(
   work: Work,

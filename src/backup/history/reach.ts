@@ -20,9 +20,14 @@ export type PlanFile = ChangesFile & {
 /** A backup, and the change files that lead from it to a revision. */
 export type RestorePlan = {
   readonly backup: Backup;
-  /** They share a revision with the snapshot, which proves that both are of one history. */
+  /**
+   * The files overlap the snapshot by one revision, which proves that both are of the same history.
+   */
   readonly files: readonly PlanFile[];
-  /** Undefined: the snapshot as it is, which may have a few changes after its recorded revision. */
+  /**
+   * If undefined, the snapshot is restored as it is. It may have a few changes after its recorded
+   * revision.
+   */
   readonly toRevision: number | undefined;
 };
 
@@ -60,12 +65,12 @@ function continuesAt({ first, last, isFirstPartial }: PlanFile, next: number): b
 }
 
 /**
- * Returns what a backup reaches with these files: its snapshot has the revisions since its
- * compaction, and the chain from it those after. The chains of all backups share their ends, so
- * those are found once.
+ * Returns a function that gives the revisions which can be restored from a backup. The snapshot has
+ * the revisions since its compaction, and a chain of change files adds the later revisions. The
+ * chains of all backups share their ends, so the ends are computed only once.
  */
 export function spansWith(files: readonly PlanFile[]): (backup: Backup) => Span {
-  /** For each file, the last revision of a chain that has it. */
+  /** For each file, the last revision of the chain that contains the file. */
   const ends = files.map(({ last }) => last);
   for (let at = files.length - 1; at >= 0; at -= 1) {
     const next = (ends[at] as number) + 1;
@@ -103,7 +108,10 @@ export function reachOf(history: History): readonly Span[] {
   return joined(spans.filter(({ first, last }) => first <= last));
 }
 
-/** The restore plans to a revision: from the nearest backup before it, then from those after it. */
+/**
+ * The restore plans to a revision: first from the backups before it, the nearest first, and then
+ * from the backups after it.
+ */
 export function plansTo(history: History, toRevision: number): readonly RestorePlan[] {
   const files = filesOf(history);
   const usable = history.backups.filter((backup) => {
@@ -117,14 +125,15 @@ export function plansTo(history: History, toRevision: number): readonly RestoreP
     .map((backup) => ({
       backup,
       toRevision,
-      // All chains together are long, and the first plan is usually the only one that is used.
+      // Computed on demand, because all chains together are long, and usually only the first plan
+      // is used.
       get files() {
         return chainOf(files, backup.metadata.revision, toRevision);
       },
     }));
   const proof = chainOf(files, toRevision, toRevision);
   const cut = after.map((backup) => ({ backup, files: proof, toRevision }));
-  // Only a backup that names its history can do without the proof.
+  // Only a backup whose metadata names its history may be used without the overlapping file.
   const unproved = after
     .filter(({ metadata }) => proof.length > 0 && metadata.history !== undefined)
     .map((backup) => ({ backup, files: [], toRevision }));

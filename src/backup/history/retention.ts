@@ -25,7 +25,7 @@ export const keepFlags: readonly Flag[] = [
 
 export type Keep = { readonly keep: number; readonly keepWithinMs: number };
 
-/** undefined: neither flag was given. */
+/** Returns undefined if neither flag was given. */
 export function maybeKeep(flags: FlagValues): Keep | undefined {
   const keep = flags.number('keep');
   const keepWithinMs = flags.isGiven('keep-within') ? parseAge(flags.text('keep-within')) : 0;
@@ -51,8 +51,9 @@ export type KeepRules = Keep & {
 export type Removal = { readonly backups: readonly Backup[]; readonly changes: readonly string[] };
 
 /**
- * As `prunable`, but first reads the backup that each pruned history is left with. Damage that
- * does not change a file's size shows in no other way, and would cost the last good backup.
+ * Like `prunable`, but first reads the newest backup that each pruned history keeps. Damage that
+ * does not change a file's size shows only on reading, and pruning would otherwise remove the last
+ * good backup.
  */
 export async function planRemoval(
   work: Work,
@@ -67,7 +68,7 @@ export async function planRemoval(
     const lastOf = ({ backups }: History) =>
       backups.findLast((one) => isIntact(one) && !isGone(one));
     const pruned = own.filter(({ backups }) => backups.some((one) => isIntact(one) && isGone(one)));
-    // A history that keeps nothing relies on a newer one.
+    // A history that keeps no backup relies on a backup of a newer history.
     const reliedOn = (pruned.every(lastOf) ? pruned : own).flatMap((one) => lastOf(one) ?? []);
     const backup = reliedOn.find(({ name }) => !read.has(name));
     if (backup === undefined) return removal;
@@ -85,8 +86,9 @@ export async function planRemoval(
 }
 
 /**
- * Each current history keeps `keep` backups. Superseded ones share what is left of that
- * number, and keep their last good and last verified backup unless a newer history contains them.
+ * Each current history keeps `keep` backups. Replaced histories share what is left of that number.
+ * They also keep their last intact and their last verified backup, unless a newer history contains
+ * their data.
  */
 export function prunable(all: readonly History[], rules: KeepRules): Removal {
   const own = all.filter(({ clusterId }) => clusterId === rules.clusterId);
@@ -100,9 +102,10 @@ export function prunable(all: readonly History[], rules: KeepRules): Removal {
     const isNeeded = isCurrent || !isContained(own, history);
     const count = Math.max(isNeeded ? 1 : 0, rules.keep - (isCurrent ? 0 : counted));
     const proved = isNeeded ? intact.findLast(({ metadata }) => metadata.verifiedAt) : undefined;
-    // Backups of members that differ may be damaged, and must not displace the last one before.
+    // A backup whose hash differed from another member's may be damaged, and must not displace the
+    // last backup without such a difference.
     const undisputed = intact.findLast(({ metadata }) => metadata.comparison !== 'different');
-    // The first moments of the window are restored from the last backup before it, and changes.
+    // Restoring the start of the `--keep-within` window needs the last backup before the window.
     const isInWindow = isCurrent || lastStoredMs(history) >= rules.nowMs - rules.keepWithinMs;
     const hasMoments = rules.keepWithinMs > 0 && history.series.length > 0 && isInWindow;
     const windowBase = hasMoments ? intact.findLast((backup) => !isYoung(backup)) : undefined;
@@ -127,9 +130,9 @@ export function prunable(all: readonly History[], rules: KeepRules): Removal {
 }
 
 /**
- * A restore starts from a backup, so the changes before the oldest one are useless. A stream may be
- * writing to the last series of a history in use: it keeps its metadata and the file to resume
- * from.
+ * A restore starts from a backup, so the changes before the oldest kept backup are useless. A
+ * stream may be writing to the last series of a history in use, so that series keeps its metadata
+ * and the file from which the stream resumes.
  */
 function prunableChanges(
   { series }: History,
@@ -143,12 +146,15 @@ function prunableChanges(
     const first = isInUse && one === series.at(-1) ? Math.min(oldest, end) : oldest;
     const old = one.files.filter(({ last }) => last < first).map(({ name }) => name);
     if (end >= first) return [...old, ...prunableAccess(one.access, first)];
-    // The metadata names a record, so it goes first. The next removal takes what a kill leaves.
+    // The metadata refers to a record of users, so the metadata is removed first. If this process
+    // is killed in between, the next removal deletes the records.
     return [...old, one.name + seriesSuffix, ...one.access.map(({ name }) => name)];
   });
 }
 
-/** Everything of one history. Its record stays, so that its number is never used again. */
+/**
+ * All files of one history except its record, which stays so that its number is never used again.
+ */
 export function removalOfHistory(history: History): Removal {
   return { backups: history.backups, changes: prunableChanges(history, [], false) };
 }
@@ -159,9 +165,10 @@ export async function* remove(
   catalog: Catalog,
   { backups, changes }: Removal,
 ): AsyncGenerator<string> {
-  // Pruning is the remedy for a full disk, so it goes on without what it cannot write there.
+  // Pruning is the remedy for a full disk, so it continues even if it cannot write there.
   await adoptOlder(store, catalog).catch(unlessFull);
-  // A marked backup is no longer listed, so none is ever seen half removed or without its changes.
+  // A backup that is marked for removal is no longer listed, so no reader sees a backup half
+  // removed or without its changes.
   for (const { name } of backups) {
     stop.throwIfAborted();
     await store.create(name + removalSuffix, '').catch(async (error: unknown) => {
@@ -177,7 +184,7 @@ export async function* remove(
   }
   for (const { name, series } of catalog.leftovers) {
     stop.throwIfAborted();
-    // A listing is not of one moment, and may have missed the metadata of a new series.
+    // A listing is not atomic, and may have missed the metadata of a new series.
     if ((await store.readText(series + seriesSuffix)) === undefined) await store.remove(name);
   }
 }

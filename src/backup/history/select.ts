@@ -33,44 +33,53 @@ export type Wanted = {
   readonly usersFrom?: string | undefined;
   /** Only the keys with this prefix are taken. It does not narrow the choice. */
   readonly keyPrefix?: string | undefined;
-  /** Refuses to choose among clusters even for a snapshot: the newest may be that of a drill. */
+  /**
+   * If set, several clusters are ambiguous even when only the newest snapshot is wanted, because
+   * that snapshot may come from a restore drill.
+   */
   readonly isUnattended?: boolean;
 };
 
 export type Choice = {
   readonly history: History;
   readonly revision: number;
-  /** Best first, and never empty. All of them lead to the same data. */
+  /** The best plan first; never empty. All plans lead to the same data. */
   readonly plans: readonly RestorePlan[];
   readonly warnings: readonly string[];
-  /** Set if the newest data was asked for, but another history has begun or gone on later. */
+  /** Set if the newest data was asked for, but another history has begun or stored data later. */
   readonly later?: History;
 };
 
 export type Choosing = Work & {
-  /** How a refusal offers the flags of one choice. By default it offers a whole restore. */
+  /** Formats the flags of one choice for a refusal. By default it gives a whole restore command. */
   readonly choiceText?: (flags: string) => string;
 };
 
 type Scope = {
   readonly work: Choosing;
-  /** With a named backup, no history here has any other. */
+  /** All histories. If the request names a backup, all other backups are left out of them. */
   readonly all: readonly History[];
-  /** Those that the request allows. */
+  /** The histories that the request allows. */
   readonly allowed: readonly History[];
-  /** Those of them that the newest data may come from. */
+  /** The allowed histories from which the newest data may come. */
   readonly current: readonly History[];
-  /** Whether the request names no history, cluster or backup, so that giving up narrows it. */
+  /**
+   * Whether the request names no history, cluster or backup. Only then does giving up a history
+   * exclude it.
+   */
   readonly isOpen: boolean;
 };
 
 /** The destination has no trace of any backup. */
 export class EmptyDestination extends Error {}
 
-/** Several histories or revisions fit. `inFields` says so to the author of a manifest. */
+/**
+ * Several histories or revisions fit the request. `inFields` is the same message for the author of
+ * a manifest, with fields instead of flags.
+ */
 export class Ambiguous extends Failure {
   readonly inFields: string;
-  /** The one that was continued last comes first. */
+  /** The history that was written last comes first. */
   readonly choices: readonly RestoreChoice[];
   readonly code: RestoreRefusal['code'];
 
@@ -120,7 +129,10 @@ export async function select(work: Choosing, catalog: Catalog, wanted: Wanted): 
   return { ...choice, later, warnings: [warning, ...choice.warnings, ...warnings] };
 }
 
-/** It ignores what the request names, because a choice that was right once may have been kept. */
+/**
+ * Finds a current history that is later than the chosen history. This ignores what the request
+ * names, because a manifest or a script may have kept a choice that was right only once.
+ */
 function laterHistory(current: readonly History[], chosen: History, wanted: Wanted) {
   if (!wantsNewest(wanted)) return undefined;
   return current
@@ -193,8 +205,9 @@ function scopeOf(work: Work, catalog: Catalog, wanted: Wanted): Scope {
 }
 
 /**
- * The newest data is the end of a line. Revisions are ambiguous across clusters. So are times,
- * unless each cluster was restored from the one before: `atTime` then asks only if two cover it.
+ * Refuses a request that fits several clusters. For the newest data, only the current histories
+ * count. A revision is ambiguous across clusters. So is a time, unless each cluster was restored
+ * from the previous cluster: `atTime` then refuses only if two clusters cover that time.
  */
 function assertOneCluster(scope: Scope, wanted: Wanted): void {
   const { point, isUnattended } = wanted;
@@ -268,7 +281,7 @@ function onlyCurrent(scope: Scope, flag: string): History {
   );
 }
 
-/** Warns about the histories that have data which the chosen one may lack. */
+/** Warns about the histories that have data which the chosen history may lack. */
 function unrestoredDataWarnings({ all, allowed }: Scope, chosen: History): readonly string[] {
   return allowed
     .filter(({ givenUpMs }) => givenUpMs === undefined)
@@ -281,7 +294,7 @@ function unrestoredDataWarnings({ all, allowed }: Scope, chosen: History): reado
 
 function atRevision(scope: Scope, revision: number): Choice {
   const { all, allowed } = scope;
-  // A history that had this revision counts even if that can no longer be restored.
+  // A history that had this revision counts even if the revision can no longer be restored from it.
   const byMaker = Map.groupBy(allowed, (one) => historyOfRevision(all, one, revision));
   byMaker.delete(undefined);
   const makers = [...byMaker.values()].flatMap((ones) => ones.slice(0, 1));

@@ -11,17 +11,20 @@ import type { History } from '../history/histories.ts';
 import { marksOf } from '../history/identify.ts';
 
 export type BumpRequest = {
-  /** 0 keeps the revision. */
+  /** How far the revision jumps. 0 keeps the revision. */
   readonly amount: number;
   /** The amount counts from this revision if it is later than the restored one. */
   readonly from: number;
-  /** The present time, if the bump counts it. Members that are restored one by one must not. */
+  /**
+   * The present time, if the bump is to grow with time. It must be undefined for members that are
+   * restored one by one, which would otherwise get different revisions.
+   */
   readonly nowMs: number | undefined;
 };
 
 export type Bump = { readonly amount: number; readonly warnings: readonly string[] };
 
-/** Clocks that are kept in sync differ by less. */
+/** Clocks that are kept in sync differ by less than this. */
 const skewMsMax = 60_000;
 
 type Stored = { readonly revision: number; readonly atMs: number };
@@ -29,7 +32,7 @@ type Stored = { readonly revision: number; readonly atMs: number };
 export function bumpFor(all: readonly History[], revision: number, request: BumpRequest): Bump {
   const { amount, from, nowMs } = request;
   if (amount === 0) return { amount, warnings: [] };
-  // A revision past the limit, which only a bump by hand makes, must not spread to other histories.
+  // Only a manual bump makes a revision past the limit, and it must not spread to other histories.
   const stored = all.flatMap(storedIn).filter((one) => one.revision < exactRevisionLimit);
   const highest = stored.reduce((most, one) => Math.max(most, one.revision), 0);
   const timed = nowMs === undefined ? undefined : timedBase(stored, nowMs);
@@ -46,14 +49,14 @@ export function bumpFor(all: readonly History[], revision: number, request: Bump
   return { amount: start - revision, warnings: warnings.flatMap((one) => one || []) };
 }
 
-/** A cluster may have held this many elections since it last stored anything. */
+/** A cluster may have held this many elections since its last backup. */
 const unseenTermsMax = 1_000;
-/** A bump that counts time then also raises the term, by one in ten seconds. */
+/** With this ratio, a bump that grows with time also raises the term by one every ten seconds. */
 const revisionsPerTerm = 1_000_000;
 
 /**
- * The term of a single member that begins at `revision`. It may have the cluster ID of the member
- * that it replaces, and Patroni refuses a known cluster whose term has gone back.
+ * The raft term of a single member that begins at `revision`. The member may have the cluster ID of
+ * the member that it replaces, and Patroni refuses a known cluster whose term has gone back.
  */
 export function termFor(all: readonly History[], revision: number): number {
   const seen = all.flatMap(marksOf).reduce((most, { term }) => Math.max(most, term), 0);
@@ -71,9 +74,10 @@ function storedIn({ backups, series }: History): readonly Stored[] {
 }
 
 /**
- * The furthest that any cluster of this destination can have come since it stored a revision. It
- * ignores which backup is restored, and rises with the clock. So a later restore begins later, even
- * if it takes an older backup and the cluster in between has stored nothing.
+ * The highest revision that any cluster of this destination can have reached by now, counted from
+ * the revisions that it has stored. The result does not depend on which backup is restored, and
+ * rises with the clock. So a later restore begins at a higher revision, even if it takes an older
+ * backup and the cluster in between has stored nothing.
  */
 function timedBase(stored: readonly Stored[], nowMs: number): { base: number; doubt?: string } {
   const floor = revisionFloorAt(nowMs);

@@ -19,25 +19,26 @@ import type { Wanted } from '../history/select.ts';
 import type { Work } from '../work/work.ts';
 
 export type RestoredAccess = {
-  /** Undefined if those of the snapshot stay. */
+  /** The users and roles to restore. Undefined if the snapshot's users and roles are kept. */
   readonly state: AccessState | undefined;
-  /** The value of `--users-from` that takes the same record; undefined if no stream has run. */
+  /** The value of `--users-from` that selects the same record; undefined if no stream has run. */
   readonly from: string | undefined;
   /** Equal for restores of one snapshot that get the same users, roles and passwords. */
   readonly digest: string;
   readonly warnings: readonly string[];
 };
 
-/** The backup that a restore begins with, its local snapshot, and the revision that it ends at. */
+/** The backup that a restore begins with, its local snapshot, and the revision at which it ends. */
 type Restoring = { readonly backup: Backup; readonly path: string; readonly revision: number };
 
 const fromSnapshot = 'snapshot';
-/** The result of a restore has to fit into a termination message. Its log names the rest. */
+/** The result of a restore must fit into a termination message. The log names the other users. */
 const namesShownMax = 10;
 
 /**
- * Takes the record of the restore point from the backup's history, unless the snapshot is newer:
- * the stream may not have run. Throws DamagedBackup if a record that is needed cannot be read.
+ * Takes the stream's record of the users at the restore point. If the snapshot is newer than that
+ * record, as when the stream was not running, the snapshot's users are kept. Throws DamagedBackup
+ * if a record that is needed cannot be read.
  */
 export async function fetchAccess(
   work: Work,
@@ -50,7 +51,8 @@ export async function fetchAccess(
   const chosen = choose(series, wanted, revision);
   const inSnapshot = await work.scratch.withSnapshot(path, accessInSnapshot);
   const saved = { ...inSnapshot, at: backup.metadata.savedAt };
-  // No user moves with a prefix, so a record's name says enough: is authentication on?
+  // A restore of one prefix takes no users. It only needs to know whether authentication is on, and
+  // the record's file name says that.
   if (wanted.keyPrefix !== undefined) return switchOnly(saved, chosen);
   const order = chosen === undefined ? 0 : compareVersions(chosen.file, saved);
   if (chosen === undefined || order === 0 || (order < 0 && !chosen.isExact)) {
@@ -109,7 +111,9 @@ function choose(
   }
 }
 
-/** The chosen record and those before it, back to the last that has passwords. Oldest first. */
+/**
+ * The chosen record and the records before it, back to the last that has passwords. Oldest first.
+ */
 async function recordsUpTo(
   work: Work,
   all: readonly Series[],
@@ -127,13 +131,15 @@ async function recordsUpTo(
     records.push(await readAccessFile(work, series, file));
     if (file.hasPasswords) return records.toReversed();
   }
-  // A later snapshot has no password that was replaced before the point.
+  // No record has passwords, so they come from the snapshot. If the snapshot is the later, it has
+  // no password that was replaced before the restore point.
   return [saved, ...(isSnapshotOlder ? records.toReversed() : records.slice(0, 1))];
 }
 
 function withAdvice(error: unknown): never {
   if (!(error instanceof DamagedBackup)) throw error;
-  // The operator shows this to the author of a manifest, which has a point but no such flag.
+  // The operator shows this to the author of a manifest, who can choose a restore point but cannot
+  // pass this flag.
   const advice =
     'choose an earlier point; by hand, ' +
     `--users-from=${fromSnapshot} restores without it, and may bring deleted users back`;

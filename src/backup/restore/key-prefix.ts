@@ -1,4 +1,4 @@
-/** `restore --key-prefix`: one tenant's keys begin a cluster of their own. */
+/** `restore --key-prefix`: restores one tenant's keys as a cluster of their own. */
 
 import { bytesOf, quoted } from '../../base/text/go-text.ts';
 import { plural } from '../../base/text/plural.ts';
@@ -22,7 +22,7 @@ export const keyPrefixFlag: Flag = {
 export function givenKeyPrefix(flags: FlagValues): string | undefined {
   if (!flags.isGiven(keyPrefixFlag.name)) return undefined;
   const prefix = flags.text(keyPrefixFlag.name);
-  // It is often a variable that was not set, and would take every tenant's keys.
+  // An empty prefix often comes from an unset variable, and would take every tenant's keys.
   if (prefix === '') throw badArguments('--key-prefix is empty');
   if (flags.number('bump-revision') === 0)
     throw badArguments('--key-prefix restores no history, so it needs a --bump-revision above 0');
@@ -48,7 +48,7 @@ export async function planMove(
   { keyPrefix, withNeighbours, setsRootPassword, path, history, choice, access }: Move,
 ): Promise<Required<Pick<FromBackup, 'moved' | 'access'>>> {
   const { isEnabled = true, authRevision = 1 } = access.state ?? {};
-  // The source's root may read every tenant, so not even its password's hash comes along.
+  // The source's root may read every tenant, so not even the hash of its password is copied.
   if (isEnabled && !setsRootPassword) {
     throw badArguments(
       'the backup has authentication on, and no user moves with a prefix, so root needs a new ' +

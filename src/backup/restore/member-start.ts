@@ -70,13 +70,16 @@ export type RestoreResult = {
   /** The defaults that the data's cluster started with (base/reports/protections.ts). */
   readonly protections?: string | undefined;
   readonly warning?: string | undefined;
-  /** A history with later data, if the newest data of another was restored. */
+  /** Set if the newest data of one history was restored, but another history has later data. */
   readonly later?:
     | { readonly history: string; readonly clusterID: string; readonly revision: number }
     | undefined;
   /** Set if `--allow-empty` has let the member start without data. */
   readonly beganEmpty?: true;
-  /** The new cluster's id, in hexadecimal. Absent for one of several members that was skipped. */
+  /**
+   * The new cluster's id, in hexadecimal. Absent if the member is one of several, and its restore
+   * was skipped.
+   */
   readonly clusterId?: string;
 };
 
@@ -91,8 +94,9 @@ export function writeResult(
 }
 
 /**
- * The operator shows a refusal to the author of a manifest, who has no flags. Its trial ends at the
- * exit code for bad arguments, and is retried for minutes after any other.
+ * Adapts an error for the operator, which shows it to the author of a manifest, who has fields
+ * instead of flags. The operator's trial restore ends at once on the exit code for bad arguments.
+ * After any other code it is retried for minutes.
  */
 export function refusalFor(call: Call, error: unknown): unknown {
   if (error instanceof EmptyDestination)

@@ -18,7 +18,9 @@ export class NoSpace extends Failure {
   }
 }
 
-/** Returns any other error as it is. */
+/**
+ * Turns a full disk into `NoSpace`, with an estimate of the size. Returns other errors unchanged.
+ */
 export function explainNoSpace(
   error: unknown,
   snapshotPath: string,

@@ -100,7 +100,7 @@ function assertFlags({ flags }: Call): void {
 async function runRestore(call: Call): Promise<void> {
   const { flags, session } = call;
   const { store, name } = await locationOf(call);
-  // No person reads a warning before the member starts.
+  // With a result file, no person reads the warnings before the member starts.
   const isUnattended = flags.isGiven('result-file');
   const wanted = { ...wantedOf(flags, name), isUnattended, keyPrefix: givenKeyPrefix(flags) };
   const { form } = session;
@@ -127,7 +127,10 @@ async function runRestore(call: Call): Promise<void> {
   });
 }
 
-/** A moved cluster never has the ID of its source or of another tenant, even at the same URLs. */
+/**
+ * A restore of one prefix adds the prefix to the token. The new cluster then never has the ID of
+ * its source or of another tenant, even at the same URLs.
+ */
 function requestOf({ flags }: Call, { keyPrefix }: Wanted): RestoreRequest {
   const request = restoreRequestOf(flags);
   if (keyPrefix === undefined) return request;
@@ -166,7 +169,7 @@ async function restoreMember(
       keyPrefix === undefined
         ? undefined
         : await planMove(work, { keyPrefix, withNeighbours, path, history, ...chosen, ...changes });
-    // Members that are restored one by one get a new cluster ID instead.
+    // Members that are restored one by one get a new cluster ID, so their term may start at 1.
     const term = isAlone ? termFor(seen, revision + bump.amount) : 1;
     const whole = { ...request, member, term, bump: bump.amount, from: { ...from, ...move } };
     const reporting = { log: warningLog(say), progress: work.progress };
@@ -197,7 +200,7 @@ async function restoreMember(
   };
 }
 
-/** The users and roles of the restored member. Undefined if those of the snapshot stay. */
+/** The users and roles of the restored member. Undefined if the snapshot's are kept. */
 async function accessFor({ session }: Call, work: Work, path: string, { access }: Chosen) {
   const declared = session.environment[declaredNamesVariable];
   if (!declared) return access.state;
@@ -205,7 +208,10 @@ async function accessFor({ session }: Call, work: Work, path: string, { access }
   return withoutUndeclared(state, JSON.parse(declared) as DeclaredNames, work.say);
 }
 
-/** A backup that was made by hand, or by an earlier release, lacks the record of the others. */
+/**
+ * The newest record of protections in the history. A backup that was made by hand, or by an earlier
+ * release, has no such record.
+ */
 function protectionsOf({ backups, series }: Choice['history']): string | undefined {
   const all = [...backups, ...series].map(({ metadata }) => maybeProtections(metadata.protections));
   return all.findLast((record) => record !== undefined);
@@ -217,7 +223,10 @@ export type Chosen = {
   readonly access: RestoredAccess;
 };
 
-/** `makeData` makes a data directory from a local snapshot file. It leaves nothing if it throws. */
+/**
+ * Chooses the data, and tries each restore plan until one is undamaged. `makeData` makes a data
+ * directory from a local snapshot file, and must leave nothing behind if it throws.
+ */
 export async function restoreWanted<Made>(
   work: Choosing,
   catalog: Catalog,

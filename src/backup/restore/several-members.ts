@@ -17,10 +17,12 @@ import type { RestoredAccess } from './fetch-access.ts';
 const quietMs = 15_000;
 
 /**
- * The members' IDs derive from the token. With the restored data in it, members that got different
- * data refuse each other, even at the same revision. A new password for root counts, because it
- * raises the auth revision: that member would drop the writes that the others accept. The password
- * itself stays out, since the IDs are public.
+ * Adds a hash of the restored data to the cluster token. The members' IDs derive from the token, so
+ * members that got different data refuse each other, even at the same revision.
+ *
+ * Whether root gets a new password is part of the hash, because that raises the auth revision, and
+ * such a member would drop writes that the others accept. The password itself is left out, since
+ * the IDs are public.
  */
 export function tokenFor(
   token: string,
@@ -36,7 +38,7 @@ export function tokenWith(token: string, data: readonly unknown[]): string {
   return `${token}-${createHash('sha256').update(JSON.stringify(data)).digest('hex')}`;
 }
 
-/** The command that restores the same data, whatever the destination gains. */
+/** The command that restores the same data, even if the destination gets newer backups. */
 export function pinnedCommand(
   { store }: Work,
   { backup, toRevision }: RestorePlan,
@@ -50,8 +52,8 @@ export function pinnedCommand(
 }
 
 /**
- * Reads the destination, and refuses if its latest revision still moves. That only saves time: the
- * token keeps the members apart if the destination grows later.
+ * Reads the destination, and refuses if a stream still adds revisions. That only saves time: if the
+ * destination grows later, the token makes members with different data refuse each other.
  */
 export async function settledCatalog(work: Work, wanted: Wanted): Promise<Catalog> {
   const { store, clock, stop, say } = work;

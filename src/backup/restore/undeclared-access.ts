@@ -1,6 +1,7 @@
 /**
  * A backup has the users and roles of its time. A restore in place leaves out those whose EtcdUser
- * or EtcdRole was deleted since, so that they give no access, not even until the operator looks.
+ * or EtcdRole has been deleted since. They then give no access, not even until the operator's next
+ * pass.
  */
 
 import { compareBytes, emptyBytes, equalBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
@@ -14,7 +15,10 @@ import {
 import type { AccessState } from '../../etcd/db/restore/access-state.ts';
 import { type Permission, Permission_Type, type Role } from '../../proto/generated/authpb.ts';
 
-/** Only names in the operator's list count, so what was made by hand or retained stays. */
+/**
+ * Only names in the operator's own list in etcd are left out, so users and roles that were made by
+ * hand or retained stay.
+ */
 export function withoutUndeclared(
   state: AccessState,
   declared: DeclaredNames,

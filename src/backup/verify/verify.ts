@@ -44,7 +44,7 @@ holds, and with 2 when anything is damaged or missing.`,
   },
 };
 
-/** Goes on after the first damage, and throws all that it has found. */
+/** Continues after the first damage, and at the end throws one error that lists all damage. */
 export async function verifyDestination(work: Work, name: string | undefined): Promise<void> {
   const catalog = await readCatalog(work.store);
   const { histories: all, orphans } = catalog;
@@ -95,7 +95,8 @@ async function verifyHistory(work: Work, history: History): Promise<readonly str
     for (const file of plan?.files ?? []) unread.delete(file);
     await attempt(() => verifyBackup(work, backup, { plan }));
   }
-  // A restore to a time reads these, and one to a revision may be proved with them.
+  // The remaining files are read too. A restore to a time needs them, and a restore to a revision
+  // may use them as proof of the history.
   const reach = history.backups.filter(isIntact).map(spansWith(files));
   const isReachable = ({ first, last }: (typeof files)[number]): boolean =>
     reach.some((span) => first <= span.last && last >= span.first);
@@ -118,7 +119,10 @@ async function verifyHistory(work: Work, history: History): Promise<readonly str
   return problems;
 }
 
-/** The changes from a backup to the next one, or as far as they go. Undefined if there are none. */
+/**
+ * The plan from a backup to the next backup, or as far as the changes go. Undefined if there are no
+ * changes.
+ */
 function planToNextBackup(history: History, backup: Backup): RestorePlan | undefined {
   const { revision } = backup.metadata;
   const next = history.backups.find((one) => isIntact(one) && one.metadata.revision > revision);
@@ -129,7 +133,10 @@ function planToNextBackup(history: History, backup: Backup): RestorePlan | undef
 }
 
 type Extras = {
-  /** The unencrypted snapshot. The stored file is then only compared with its metadata. */
+  /**
+   * The unencrypted snapshot, if it is at hand. The stored file is then only compared with its
+   * metadata.
+   */
   readonly plainPath?: string | undefined;
   /** Changes that must fit the snapshot. */
   readonly plan?: RestorePlan | undefined;
