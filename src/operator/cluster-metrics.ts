@@ -57,7 +57,10 @@ export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string
   return registry.metrics();
 }
 
-/** Every pod can read the metrics, so the names of keys and users, which are quoted, stay out. */
+/**
+ * Removes the quoted names of keys and users from a finding, because every pod can read the
+ * metrics.
+ */
 function withoutNames(finding: string): string {
   // A finding that was cut may end inside a name.
   return finding.replace(finding.endsWith('...') ? /".*/ : /".*"/, '…');

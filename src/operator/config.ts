@@ -16,15 +16,15 @@ export type ParsedOperatorConfig =
   | { readonly kind: 'help' }
   | { readonly kind: 'refused'; readonly message: string };
 
-/** `usage` is the flag's name and that of its value. `read` makes the setting from its text. */
+/** `usage` has the flag's name and a name for its value. `read` parses the flag's text. */
 function flag<T>(usage: string, initial: string, read: z.ZodType<T>, about: string) {
   const [name = '', value] = usage.split(' ');
-  // Unlike pflag's booleans, these may have their value as the next argument.
+  // Unlike pflag's booleans, these flags may have their value as the next argument.
   const alone = value === 'BOOL' && { whenAlone: 'true' };
   return { name, usage, type: 'text', initial, read, about, ...alone } as const;
 }
 
-/** A wait must end well before `phaseMsMax`, and before the shortest certificate does. */
+/** A wait must end well before `phaseMsMax`, and before the shortest certificate expires. */
 function waitFlag(name: string, initialMs: number, about: string) {
   const refusal = 'must be a duration from 1s to 5m';
   const read = text
@@ -45,7 +45,7 @@ const quantity = text
     error: quantityComplaint,
   })
   .transform((one) => one || undefined);
-/** undefined: not served. */
+/** The address `0` parses to undefined, which means that nothing is served. */
 const address = text
   .refine((one) => one === '0' || parseAddress(one), 'must be HOST:PORT, :PORT or 0')
   .transform(parseAddress);

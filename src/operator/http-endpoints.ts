@@ -67,7 +67,10 @@ export async function serveEndpoints(
   return () => closed(server);
 }
 
-/** A service mesh passes other pods' requests on from a loopback address, but to the pod's own. */
+/**
+ * Both ends must be loopback addresses. A service mesh forwards other pods' requests from a
+ * loopback address too, but it sends them to the pod's own address.
+ */
 export function isOnLoopback(ends: Pick<Socket, 'localAddress' | 'remoteAddress'>): boolean {
   return [ends.localAddress, ends.remoteAddress].every((host = '') =>
     isLoopback({ host, port: 0 }),

@@ -32,7 +32,10 @@ const sharedLeaseName = 'etcd-ts-operator-all-namespaces';
 /** How long the process may linger after everything has been closed. */
 const EXIT_MS_MAX = 500;
 
-/** Runs until a signal or a yielded lease (0), a lost lease or an error (1); wrong flags are 2. */
+/**
+ * Runs the operator and resolves to its exit code: 0 after a signal or after yielding the Lease, 1
+ * after losing the Lease or an error, and 2 for wrong flags.
+ */
 export async function runOperator(argv: readonly string[]): Promise<number> {
   const parsed = parseOperatorConfig(argv, process.env);
   if (parsed.kind === 'help') {
@@ -79,14 +82,19 @@ class Operator {
   readonly #config: OperatorConfig;
   readonly #log: Log;
   readonly #client: KubernetesClient;
-  /** It has its own connections, so that a renewal never waits for a handshake behind the passes. */
+  /**
+   * A separate client for the Lease, so that a renewal never queues behind the passes' handshakes.
+   */
   readonly #leaseClient: KubernetesClient;
   readonly #identity = `${hostname()}_${randomUUID()}`;
   readonly #ownLease: ObjectName;
   /** Undefined until all leases are known. */
   #leadership: Leadership | undefined;
   readonly #controller: Controller;
-  /** A controller of its own, so that the one that acts begins with fresh caches. */
+  /**
+   * Watches the members while this pod lacks the Lease. It is a separate controller, so that the
+   * acting controller begins with fresh caches.
+   */
   #passive: Controller | undefined;
   readonly #metrics: OperatorMetrics;
   readonly #events: RecentEventRecorder;
@@ -164,7 +172,9 @@ class Operator {
     }
   }
 
-  /** Acquires the leases and runs the controller while they last. Losing one ends the process. */
+  /**
+   * Acquires the leases and runs the controller while they last. Losing any lease ends the process.
+   */
   async #lead(signal: AbortSignal): Promise<number> {
     if (!this.#config.leaderElect) {
       await this.#controller.run(signal);
@@ -180,13 +190,15 @@ class Operator {
       ),
     ];
     for (const lease of await this.#sharedLeases(signal)) {
-      // All pods hold a shared lease under one name, so a new leader need not wait for it.
+      // All pods of an installation hold the shared lease under one name, so a new leader need not
+      // wait for it to expire.
       elections.push(this.#electionFor(lease, `${namespace}/${name}`));
     }
     const leadership = new Leadership(elections);
     this.#leadership = leadership;
     const waiting = new AbortController();
-    // A pod that gets the lease at once spares the API server the second set of watches.
+    // The passive controller starts late, so that a pod that gets the lease at once opens no second
+    // set of watches.
     systemClock.after(leaderElectionTimes.retryMs, waiting.signal).then(
       () => this.#passive?.run(waiting.signal),
       () => {},

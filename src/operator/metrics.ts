@@ -75,7 +75,7 @@ export class OperatorMetrics {
     this.#failoverSeconds.observe(seconds);
   }
 
-  /** With `only`, as `namespace/name`, the text has nothing but that cluster's status. */
+  /** If `only` names a cluster as `namespace/name`, the text has only that cluster's metrics. */
   async text(only?: string): Promise<string> {
     const all = this.#source.clusters?.() ?? [];
     if (only === undefined)

@@ -62,7 +62,7 @@ export type PlatformAction =
   | ({ readonly kind: 'own-volume'; readonly isOwned: boolean } & VolumeNamed)
   /** Gives a claim the manifest's labels and annotations. */
   | ({ readonly kind: 'label-volume' } & VolumeNamed)
-  /** Records on a claim whether its member has the default peer TLS. */
+  /** Records on a claim whether its member has peer TLS, and its cluster's protections. */
   | ({
       readonly kind: 'mark-volume';
       readonly hasPeerTls?: boolean;

@@ -28,7 +28,7 @@ export type VolumePlan = {
   readonly sizeRequest: string;
   /** Whether an owner reference deletes the volume together with the EtcdCluster. */
   readonly isOwned: boolean;
-  /** Set if its member has the default peer TLS. */
+  /** Set if the volume's member has peer TLS. */
   readonly hasPeerTls?: true;
 };
 

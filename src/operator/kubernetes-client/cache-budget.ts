@@ -9,12 +9,15 @@ export type EvictableCache = { readonly evict: (namespace: string) => void };
 
 type Account = { bytes: number; readonly held: Map<EvictableCache, number> };
 
-/** The entries in the indexes and the work queue, and a cluster's runner. */
+/**
+ * The memory beside an object: its entries in the indexes and the work queue, and a cluster's
+ * runner.
+ */
 const OVERHEAD_BYTES = { object: 1_024, cluster: 32 * 1_024 };
 
 /** Estimates what the operator holds because of a cached object. */
 export const cachedBytes = oncePer((object: KubernetesObject): number => {
-  // Our own kinds are kept a second time, validated.
+  // Objects of the operator's own kinds are also kept in validated form.
   const copies = object.apiVersion === apiVersion ? 2 : 1;
   const overhead = object.kind === clusterKind ? OVERHEAD_BYTES.cluster : OVERHEAD_BYTES.object;
   return copies * heapBytes(object) + overhead;
@@ -22,8 +25,8 @@ export const cachedBytes = oncePer((object: KubernetesObject): number => {
 
 /**
  * Shares a part of the heap among the namespaces' cached objects. No namespace may hold more than
- * is left free, so one alone gets half. Beyond that, the largest namespace loses its largest kind,
- * whichever namespace has grown.
+ * remains free, so a single namespace gets at most half. If that is exceeded, the largest kind of
+ * the largest namespace is evicted, whichever namespace has grown.
  */
 export class CacheBudget {
   readonly #bytesMax: number;
@@ -34,7 +37,7 @@ export class CacheBudget {
     this.#bytesMax = bytesMax;
   }
 
-  /** Negative bytes are given back. Nodes have no namespace, and are not counted. */
+  /** Negative `bytes` free memory. Nodes have no namespace, and are not counted. */
   charge(holder: EvictableCache, namespace: string, bytes: number): void {
     if (namespace === '') return;
     const account: Account = this.#accounts.get(namespace) ?? { bytes: 0, held: new Map() };
@@ -51,7 +54,7 @@ export class CacheBudget {
     this.charge(holder, namespace, -(this.#accounts.get(namespace)?.held.get(holder) ?? 0));
   }
 
-  /** Evicts until all fits. A holder calls this when its own change is complete. */
+  /** Evicts until everything fits. A holder calls this after its own change is complete. */
   enforce(): void {
     while (2 * this.#bytes > this.#bytesMax) {
       const [namespace, account] = largest(this.#accounts, ({ bytes }) => bytes);

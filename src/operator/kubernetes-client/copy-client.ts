@@ -10,7 +10,10 @@ import { fieldManager } from '../resources/names.ts';
 import { type ApiVerbs, KubernetesError, SECRET_READ_MS } from './kubernetes-client.ts';
 import { type ObjectName, type Resource, resources } from './resources.ts';
 
-/** On a copy: its EtcdUser, as NAMESPACE/NAME. It has no UID, so a rebuilt user keeps its copies. */
+/**
+ * The annotation on a copy that names its EtcdUser, as NAMESPACE/NAME. It has no UID, so an
+ * EtcdUser that is recreated keeps its copies.
+ */
 const senderAnnotation = 'etcd-ts.dev/copy-of';
 
 type Client = ApiVerbs<'get' | 'create' | 'mergePatch' | 'delete'>;
@@ -18,7 +21,7 @@ type Client = ApiVerbs<'get' | 'create' | 'mergePatch' | 'delete'>;
 /** The keys of a Secret, with their values in base64. */
 export type SecretData = Readonly<Record<string, string>>;
 
-/** Nothing was changed. */
+/** A read has failed, so nothing was changed. */
 export class CopyReadError extends Error {}
 
 export class CopyClient {
@@ -26,14 +29,16 @@ export class CopyClient {
   readonly #namespace: string;
   readonly #watched: readonly string[];
 
-  /** `namespace` is that of the EtcdUsers. If `watched` is empty, all namespaces are. */
+  /** `namespace` is the namespace of the EtcdUsers. An empty `watched` means all namespaces. */
   constructor(client: Client, namespace: string, watched: readonly string[]) {
     this.#client = client;
     this.#namespace = namespace;
     this.#watched = watched;
   }
 
-  /** A namespace is one boundary, so the user's own needs no consent. */
+  /**
+   * The namespace is the boundary of trust, so a copy in the user's own namespace needs no consent.
+   */
   async hasConsent(user: string, { namespace, name }: ObjectName): Promise<boolean> {
     if (namespace === this.#namespace) return true;
     const at = { namespace, name: consentConfigMap };
@@ -51,7 +56,8 @@ export class CopyClient {
     if (found !== undefined && isDeepStrictEqual(found.data ?? {}, data)) return 'Delivered';
     assertMayAct();
     if (found === undefined) {
-      // It takes neither a type nor metadata from the sender, because other controllers obey those.
+      // The copy takes neither its type nor its metadata from the sender, because other controllers
+      // act on those.
       const labels = { 'app.kubernetes.io/managed-by': fieldManager };
       const annotations = { [senderAnnotation]: this.#senderOf(user) };
       const metadata = { namespace: at.namespace, name: at.name, labels, annotations };

@@ -4,8 +4,8 @@ import type { ApiVerbs } from './kubernetes-client.ts';
 import type { ObjectName, Resource } from './resources.ts';
 
 /**
- * Makes the fields that a tool like Velero has written count as applied by the operator. Otherwise
- * a later apply could change them, but never remove one.
+ * Transfers the fields that a tool like Velero has written to the operator's field manager.
+ * Otherwise a later apply could change these fields, but never remove any.
  */
 export async function takeFieldOwnership(
   client: ApiVerbs<'get'>,

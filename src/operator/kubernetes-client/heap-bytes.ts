@@ -1,6 +1,8 @@
 /** What V8 needs for each part of parsed JSON, roughly. */
 const BYTES = { slot: 8, scalar: 16, container: 56, key: 120 };
-/** Small objects with the same keys share one layout, so only the first pays for the keys. */
+/**
+ * Small objects with the same keys share one layout, so the keys are counted only for the first.
+ */
 const LAYOUTS_MAX = { count: 2_048, keys: 32, characters: 1_024 };
 const layouts = new Set<string>();
 

@@ -16,7 +16,7 @@ export type CachesOptions = {
   /** Empty: all namespaces. */
   readonly namespaces: readonly string[];
   readonly budget?: CacheBudget | undefined;
-  /** Called when a namespace is evicted from the cache, and when it is back. */
+  /** Called when a namespace is evicted from the cache, and when it is cached again. */
   readonly onEviction?: ((namespace: string) => void) | undefined;
 };
 
@@ -38,11 +38,15 @@ const RETRY_AFTER_MS_MAX = 60_000;
 /** As in client-go, a watch that ends this soon without an event is not resumed. */
 const SHORT_WATCH_MS = 1_000;
 /**
- * When to list although no watch has failed. A watch from a version that a restored store has yet
- * to reach reports no error: it is silent, and later goes on as if it had missed nothing.
+ * How often to list even if no watch has failed. After the control plane's store was restored, a
+ * watch from a version that the store has yet to reach reports no error. It stays silent, and later
+ * continues as if it had missed nothing.
  */
 const RELIST_MS = { silent: 600_000, always: 3_600_000 };
-/** Only a list brings an evicted namespace back. No watch runs meanwhile, so long lists are rare. */
+/**
+ * The pause before an evicted namespace is listed again, which is the only way to bring it back. No
+ * watch runs during a list, so the pause grows with the duration of the list.
+ */
 const READMIT = { pauseMsMin: 60_000, timesListDuration: 20 };
 
 /** Where the next watch begins. The times are monotonic. */
@@ -129,7 +133,7 @@ export class Informer<T extends KubernetesObject> {
     return this.#sourcesOf(namespace).some(({ isRefused }) => isRefused);
   }
 
-  /** Starts all sources. `onSynced` is called when one is first listed, or refused. */
+  /** Starts all sources. `onSynced` is called when a source is first listed, or refused. */
   start(signal: AbortSignal, onSynced: () => void = () => {}): void {
     this.#onSynced = onSynced;
     // Each source ends with the signal and reports its own errors.
@@ -189,7 +193,10 @@ export class Informer<T extends KubernetesObject> {
     };
   }
 
-  /** New objects count from their page on, so a namespace is evicted before the list is whole. */
+  /**
+   * New objects are charged to the budget page by page, so a namespace that is too large is evicted
+   * before the list is complete.
+   */
   async #listWithinBudget(source: Source, signal: AbortSignal) {
     const { client, resource, labelSelector } = this.#options;
     const listed = new Map<string, T[] | 'evicted'>();

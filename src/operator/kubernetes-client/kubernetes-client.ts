@@ -32,7 +32,7 @@ export class KubernetesError extends Error {
   }
 }
 
-/** A write would pass, if its object did not block the deletion of its owner. */
+/** A write was refused only because its object has `blockOwnerDeletion` set. */
 export class OwnerRefusedError extends KubernetesError {}
 
 class ResponseTooLarge extends Error {}
@@ -41,7 +41,7 @@ class NoAnswer extends Error {}
 /** The timeout for one Secret. It is short because every pass reads them. */
 export const SECRET_READ_MS = 5_000;
 
-/** A refusal that passes by itself, and so is neither an event nor in the status. */
+/** A refusal that ends by itself, and so is reported neither in an event nor in the status. */
 export class TooEarlyError extends KubernetesError {}
 
 export function hasStatus(error: unknown, ...statuses: readonly number[]): boolean {
@@ -118,7 +118,8 @@ export class KubernetesClient {
   readonly #agent = new Agent({
     keepAlive: true,
     scheduling: 'fifo',
-    // All workers read several objects at once. With fewer, most reads need a TLS handshake.
+    // All workers read several objects at once. With fewer sockets, most reads would need a TLS
+    // handshake.
     maxFreeSockets: 256,
     lookup: nameLookup.forSockets(),
   });
@@ -159,7 +160,8 @@ export class KubernetesClient {
     // A function of its own, so that no parsed page is held while the next is awaited.
     const readPage = async (limit: number, token: string) => {
       const query = { limit: String(limit), ...terms, ...(token !== '' && { continue: token }) };
-      // The API server bounds a single object. Refusing it would end the list for all namespaces.
+      // The API server limits the size of a single object, so a page of one has no limit here.
+      // Refusing that page would end the list for all namespaces.
       const responseBytesMax = limit > 1 ? PAGE_MAX.bytes : Infinity;
       const text = await this.#text({ method: 'GET', path, query, signal, responseBytesMax });
       const page = JSON.parse(text) as Page<T>;
@@ -234,7 +236,10 @@ export class KubernetesClient {
     }
   }
 
-  /** All admission plugins refuse with the same code, so a dry run tells this cause apart. */
+  /**
+   * All admission plugins refuse with the same code. A dry run without `blockOwnerDeletion` shows
+   * whether that field is the cause.
+   */
   async #isOwnerAtFault(resource: Resource, object: KubernetesObject): Promise<boolean> {
     const owners = object.metadata?.ownerReferences ?? [];
     if (!owners.some(({ blockOwnerDeletion }) => blockOwnerDeletion)) return false;
@@ -364,8 +369,8 @@ export class KubernetesClient {
   }
 
   /**
-   * Repeats a read when the server asks for that. A write is not repeated here: after the wait, its
-   * reason or the lease may be gone, so the next pass decides again.
+   * Repeats a read if the server answers with `Retry-After`. A write is not repeated here: after
+   * the wait it may no longer be needed, or the lease may be lost, so the next pass decides again.
    */
   async #retrying<T>(read: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     for (let retries = 0, waitedMs = 0; ; retries += 1) {
@@ -435,7 +440,7 @@ function inTime<T>(work: Promise<T>, limit: AbortSignal, ms: number): Promise<T>
   });
 }
 
-/** client-go's rule: the header counts with 429 and with the server's own errors. */
+/** As in client-go, `Retry-After` counts only with status 429 or a server error. */
 function retryAfterOf({ statusCode = 0, headers }: IncomingMessage): number | undefined {
   const seconds = headers['retry-after'] ?? '';
   const isBusy = statusCode === 429 || statusCode >= 500;
@@ -483,7 +488,7 @@ export function nameOf(object: KubernetesObject): ObjectName {
   return { namespace: object.metadata?.namespace ?? '', name: object.metadata?.name ?? '' };
 }
 
-/** Some of the client's verbs; a test or `etcd-ts up` may have its own implementation. */
+/** Selects some of the client's methods, which a test or `etcd-ts up` may implement differently. */
 export type ApiVerbs<Verb extends keyof KubernetesClient> = Pick<KubernetesClient, Verb>;
 
 /** Adds the kind, which list items lack. */

@@ -12,13 +12,16 @@ export type ObjectClient = ApiVerbs<
 export type NamespacedClient = ObjectClient & { readonly namespace: string };
 
 /**
- * All that a pass may read outside its namespace: PersistentVolumes, by name or as a list of those
- * that its claims have or had. It sees Nodes in a cache. Only the informers, the leader election
- * and copy-client.ts reach further.
+ * The only resource that a pass may read outside its namespace: PersistentVolumes, by name or as a
+ * list of the volumes that its namespace's claims have or had. A pass sees Nodes through a cache.
+ * Only the informers, the leader election and copy-client.ts reach further.
  */
 const clusterWideReads: readonly Resource[] = [resources.volume];
 
-/** The heap for one list of a pass. The longest, a takeover's, has the namespace's claims. */
+/**
+ * The most heap for one list in a pass. The longest list is a takeover's, of all claims in the
+ * namespace.
+ */
 const LIST_MIB_MAX = 8;
 
 /**

@@ -2,14 +2,14 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import { labelKeys } from '../resources/labels.ts';
 import { CacheBudget, cachedBytes } from './cache-budget.ts';
 
-/** What happened to one object; `before` is undefined for a new one. */
+/** What happened to one object; `before` is undefined for a new object. */
 export type ObjectChange<T> = {
   readonly before: T | undefined;
   /** undefined: it is gone, or a selector does not match it any more. */
   readonly after: T | undefined;
 };
 
-/** How many deleted objects are remembered, so that a late response cannot revive one. */
+/** How many deleted objects are remembered, so that a late response cannot bring them back. */
 const DEPARTED_MAX = 4_096;
 
 /** `learnedAt` is the cache's own sequence number for the update. */
@@ -27,7 +27,7 @@ type Departed = { readonly version: bigint | undefined; readonly learnedAt: numb
  * revision. Only updates that arrived while the list was in flight are compared by version.
  *
  * A namespace that exceeds the budget is evicted until a list has room for it. Reading it throws
- * meanwhile, so that a pass under way cannot take its objects for deleted.
+ * meanwhile, so that a running pass cannot mistake its objects for deleted.
  */
 export class ObjectCache<T extends KubernetesObject> {
   readonly #objects = new Map<string, Known<T>>();
@@ -37,11 +37,11 @@ export class ObjectCache<T extends KubernetesObject> {
   readonly #onChange: (change: ObjectChange<T>) => void;
   readonly #budget: CacheBudget;
   readonly #onEviction: (namespace: string) => void;
-  /** For each evicted namespace, the last moment at which something of it was discarded. */
+  /** For each evicted namespace, the last moment at which one of its objects was discarded. */
   readonly #evicted = new Map<string, number>();
   #events = 0;
 
-  /** `onEviction` is called when a namespace is evicted, and when it is back. */
+  /** `onEviction` is called when a namespace is evicted, and when it is cached again. */
   constructor(
     onChange: (change: ObjectChange<T>) => void,
     budget = new CacheBudget(),
@@ -149,7 +149,7 @@ export class ObjectCache<T extends KubernetesObject> {
   /**
    * Replaces the contents of one or all namespaces with a list. `since` is the moment when the list
    * was requested; later updates are kept if they are newer than the list. An evicted namespace is
-   * back unless something of it was discarded since then.
+   * cached again, unless one of its objects was discarded since then.
    */
   replaceAll(
     items: readonly T[],
@@ -254,13 +254,15 @@ function versionOf({ metadata }: KubernetesObject): bigint {
 
 /**
  * Resource versions are the store's revisions: ordered decimal numbers, as Kubernetes promises for
- * its own and for custom resources. Another form counts as the oldest and thus never wins.
+ * its own and for custom resources. Any other form counts as the oldest and thus never wins.
  */
 function numberOf(resourceVersion: string): bigint {
   return /^\d+$/.test(resourceVersion) ? BigInt(resourceVersion) : 0n;
 }
 
-/** Our own status writes must not wake us up. */
+/**
+ * Whether anything but the status has changed. The operator's own status writes must not wake it.
+ */
 export function hasNonStatusChange({ before, after }: ObjectChange<KubernetesObject>): boolean {
   if (before === undefined || after === undefined) return true;
   const facts = ({ metadata }: KubernetesObject): string =>

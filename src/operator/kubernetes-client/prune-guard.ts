@@ -7,7 +7,9 @@ import { pruneProtection } from '../resources/prune-protection.ts';
 import { type ApiVerbs, hasStatus, nameOf } from './kubernetes-client.ts';
 import type { Resource } from './resources.ts';
 
-/** A policy that refuses or removes the annotations causes one round of writes in this time. */
+/**
+ * The writes are repeated at most this often, in case a policy refuses or removes the annotations.
+ */
 const RETRY_MS = 600_000;
 
 type Parts = {

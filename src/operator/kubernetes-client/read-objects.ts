@@ -78,7 +78,7 @@ function revisionOf({ metadata, spec, status }: V1StatefulSet): string | undefin
   return status?.updateRevision;
 }
 
-/** The first release did not record a member's command, so its current one counts as unaltered. */
+/** The first release did not record a member's command, so such a member counts as unaltered. */
 function readCommand({ metadata, spec }: V1StatefulSet) {
   const containers = spec?.template.spec?.containers ?? [];
   const found = containers.find(({ name }) => name === containerName);
@@ -131,7 +131,10 @@ function marksOf({ metadata }: V1PersistentVolumeClaim) {
   };
 }
 
-/** A claim with a data source, or an adopted one, may be about to get data and never counts. */
+/**
+ * The classes that a claim waits for, if it has never had a volume. A claim that has a data source
+ * or was adopted may be about to get data, so it never counts.
+ */
 function awaitedOf({ metadata, spec, status }: V1PersistentVolumeClaim) {
   const { [annotationKeys.origin]: origin, [annotationKeys.defaultClass]: isDefault } =
     metadata?.annotations ?? {};
@@ -151,7 +154,10 @@ function modificationOf({ spec, status }: V1PersistentVolumeClaim): string | und
   return state === 'Pending' ? 'Pending: check that the class exists' : state;
 }
 
-/** The resizer's error stays in the claim after the disk has grown, until its file system has. */
+/**
+ * The resizer's error stays in the claim after the disk has grown, until the file system has grown
+ * too.
+ */
 function resizeErrorOf({ status }: V1PersistentVolumeClaim) {
   const state = status?.allocatedResourceStatuses?.['storage'] ?? '';
   const types = ['NodeResizeError', ...(state.startsWith('Node') ? [] : ['ControllerResizeError'])];
@@ -160,7 +166,7 @@ function resizeErrorOf({ status }: V1PersistentVolumeClaim) {
 
 function isResizing(claim: V1PersistentVolumeClaim): boolean {
   const { state } = resizeErrorOf(claim);
-  // Before Kubernetes 1.32, only a condition says so by default.
+  // Before Kubernetes 1.32, only a condition shows this by default.
   if (state === '')
     return claim.status?.conditions?.some(({ type }) => type === 'Resizing') === true;
   return state === 'ControllerResizeInProgress';
@@ -297,7 +303,9 @@ export function readPod(pod: V1Pod, isNodeGone: boolean, container = containerNa
   };
 }
 
-/** Kubelet reports what it has applied, wherever pods can be resized in place. */
+/**
+ * Kubelet reports the limit that it has applied, on clusters where pods can be resized in place.
+ */
 function memoryLimitOf(status: V1ContainerStatus | undefined): number | undefined {
   if (status?.resources === undefined) return undefined;
   const limit = status.resources.limits?.['memory'];
@@ -314,7 +322,7 @@ function holdingContainer({ status }: V1Pod, container: string): string | undefi
   if (found === undefined || found === own || found.name === restoreContainerName) return undefined;
   const { reason, message } = found.state?.waiting ?? found.state?.terminated ?? {};
   const hasStarted = own?.state?.waiting?.reason !== 'PodInitializing';
-  // Before its volumes are mounted, all of a pod's containers wait alike.
+  // Until the volumes are mounted, all containers of a pod wait, so none of them is the cause.
   if (reason === 'PodInitializing' || (hasStarted && own?.ready !== true)) return undefined;
   const why = [reason, message && shortened(message, 300)]
     .flatMap((part) => (part ? `: ${part}` : []))
@@ -343,7 +351,7 @@ function schedulingOf(pod: V1Pod): { reason?: string; message?: string } | undef
   return pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
 }
 
-/** Kubernetes sets a deletion's time to when the grace period is over. */
+/** Kubernetes sets `deletionTimestamp` to the end of the grace period. */
 function endsByMs({ metadata }: V1Pod): number | undefined {
   const time = metadata?.deletionTimestamp;
   return time === undefined ? undefined : toMs(time);

@@ -73,7 +73,7 @@ export function objectPath(resource: Resource, { namespace, name }: ObjectName):
   return `${collectionPath(resource, namespace)}/${segment(resource.kind, name)}`;
 }
 
-/** Only the functions below make a selector, so that no value can add a term. '' selects all. */
+/** Only the functions below make a selector, so that no value can inject a term. '' selects all. */
 export type Selector = '' | (string & { readonly isChecked: true });
 
 /** Selects the objects that have all these labels, or fields, with these values. */

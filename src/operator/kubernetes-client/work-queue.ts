@@ -5,7 +5,9 @@ import { namespaceOf } from './resources.ts';
 export type WorkQueueOptions = {
   /** Keys worked on at the same time. */
   readonly workersMax: number;
-  /** The most workers for one namespace, so that a hanging one does not block the others. */
+  /**
+   * The most workers for one namespace, so that a namespace that hangs does not block the others.
+   */
   readonly perNamespaceMax: number;
   readonly retryMs?: typeof RETRY_MS;
 };
@@ -13,13 +15,16 @@ export type WorkQueueOptions = {
 /** Resolves to the delay before another run; if undefined, the key runs when it is added again. */
 type Work = (key: string) => Promise<number | undefined>;
 
-/** Wait after a first failure; doubles with each further one up to the longest. */
+/** The wait after a first failure. It doubles with each further failure, up to `longest`. */
 const RETRY_MS = { first: 250, longest: 30_000 };
 
-/** Objects that contradict each other can make every pass undo the last, and so queue the next. */
+/**
+ * Objects that contradict each other can make every pass undo the previous pass, and so queue the
+ * next. After this many reruns in a row, the key pauses.
+ */
 const SPINNING = { reruns: 32, pauseMs: 100 };
 
-/** While no worker is free, a key that is only due lets keys with a change go first. */
+/** While no worker is free, a key whose timer has expired lets keys with a change go first. */
 const YIELDING = { timesMax: 15, pauseMs: 1_000 };
 
 type Entry = {
@@ -27,7 +32,7 @@ type Entry = {
   /** Whether the key was added while running, or is waiting for a worker. */
   isWanted: boolean;
   failures: number;
-  /** How many runs in a row the key was added during. */
+  /** The number of consecutive runs during which the key was added again. */
   reruns: number;
   timer: AbortController | undefined;
   dueMs: number;
@@ -81,7 +86,7 @@ export class WorkQueue {
     this.#dispatch();
   }
 
-  /** Adds the keys ahead of all that wait. The groups still take turns. */
+  /** Adds the keys ahead of all waiting keys. The groups still take turns. */
   addFirst(keys: readonly string[]): void {
     for (const key of keys) this.add(key);
     const isFirst = new Set(keys);
@@ -90,7 +95,7 @@ export class WorkQueue {
     this.#waiting = Map.groupBy(waiting, namespaceOf);
   }
 
-  /** Adds the key after `ms`; of several such calls the earliest counts. */
+  /** Adds the key after `ms`. If this is called several times, the earliest time counts. */
   addAfter(key: string, ms: number, yields = 0): void {
     if (this.#closed) return;
     if (ms <= 0) return this.add(key);

@@ -8,7 +8,9 @@ import { type ClusterObjects, leftoversOf } from './observe-kubernetes.ts';
 /** The most names in one message, which must fit into an event. */
 const NAMED_MAX = 8;
 
-/** The obstacle when some kinds are forbidden in the namespace, so members cannot be observed. */
+/**
+ * The blocker if the operator may not list some kinds in the namespace, and so cannot see members.
+ */
 export function listForbidden(namespace: string, kinds: readonly string[]): Blocker {
   const message =
     `the operator may not list ${kinds.join(', ')} in namespace ${namespace}: ` +
@@ -23,7 +25,7 @@ export function listForbidden(namespace: string, kinds: readonly string[]): Bloc
   );
 }
 
-/** The obstacle when some kinds of the namespace exceed its share of the caches. */
+/** The blocker if the namespace's objects of some kinds exceed its share of the caches. */
 export function namespaceTooLarge(namespace: string, kinds: readonly Resource[]): Blocker {
   const plurals = kinds.map(({ plural }) => plural);
   const message =
@@ -48,13 +50,16 @@ export function objectsTooLarge(causes: readonly string[]): Blocker | undefined 
   return { reason: 'ObjectTooLarge', message, isPassing: false };
 }
 
-/** The obstacle for an invalid manifest that predates the CRD's rules. Members keep running. */
+/** The blocker for an invalid manifest that predates the CRD's rules. Members keep running. */
 export function invalidManifest(problems: readonly string[]): Blocker {
   const message = `nothing is changed until the manifest is valid: ${problems.join('; ')}`;
   return { reason: 'InvalidManifest', message, isPassing: false };
 }
 
-/** Leftovers of an earlier cluster of this name block this one until it has its own objects. */
+/**
+ * Leftovers of an earlier cluster of the same name block this cluster, unless it has already formed
+ * or has a workload.
+ */
 export function blockedByLeftovers(
   cluster: EtcdCluster,
   found: ClusterObjects,

@@ -49,7 +49,10 @@ export class ClusterCaches implements WriteCache {
   readonly #onChange: (key: string) => void;
   readonly #onSynced: () => void;
   readonly #informers = new Map<Resource, Informer<KubernetesObject>>();
-  /** It is apart from the others, because no pass waits for it or fails with its eviction. */
+  /**
+   * This informer is kept apart from the others, because no pass waits for it, and its eviction
+   * fails no pass.
+   */
   readonly #foreignPolicies: Informer<V1NetworkPolicy>;
   #observedNodes: ReadonlyMap<string, ObservedNode> | undefined;
 
@@ -111,7 +114,7 @@ export class ClusterCaches implements WriteCache {
       .map(([{ plural }, informer]) => ({ plural, isRefused: informer.isRefused(namespace) }));
   }
 
-  /** The kinds of which the namespace has too much to cache. Reading them throws. */
+  /** The kinds of which the namespace has too many objects to cache. Reading them throws. */
   evictedIn(namespace: string): readonly Resource[] {
     return [...this.#informers.keys()].filter((kind) => this.#of(kind).cache.isEvicted(namespace));
   }
@@ -124,7 +127,8 @@ export class ClusterCaches implements WriteCache {
 
   /** The EtcdCluster as the API server has it. */
   cluster(key: string): KubernetesObject | undefined {
-    // A reference to `main/x` must not find `main`, which would get a second runner under that key.
+    // A reference to `main/x` must not find the cluster `main`, or that cluster would get a second
+    // runner under the other key.
     const [namespace = '', ...name] = key.split('/');
     return this.#of(resources.etcdCluster).cache.get(namespace, name.join('/'));
   }
@@ -136,7 +140,10 @@ export class ClusterCaches implements WriteCache {
     return parsed?.kind === 'cluster' ? parsed.cluster : undefined;
   }
 
-  /** The image for backups: as a rule, the one that the members run or will run once created. */
+  /**
+   * The image for backups. As a rule it is the image that the members run, or will run once
+   * created.
+   */
   imageOf(cluster: EtcdCluster, defaultImage: string): string {
     const workloads = this.objectsOf(cluster).statefulSets.map(readWorkload);
     const image = memberImage(cluster, defaultImage, currentImage(workloads));
@@ -155,7 +162,7 @@ export class ClusterCaches implements WriteCache {
     return pods.filter(isPodReady).length < sets.filter(({ spec }) => spec?.replicas !== 0).length;
   }
 
-  /** The clusters that EtcdRoles and EtcdUsers refer to, missing ones too. */
+  /** The clusters that EtcdRoles and EtcdUsers refer to, including clusters that do not exist. */
   referredKeys(): readonly string[] {
     return [resources.etcdRole, resources.etcdUser].flatMap((kind) =>
       this.#of(kind).cache.clusters(),
@@ -186,7 +193,7 @@ export class ClusterCaches implements WriteCache {
     };
   }
 
-  /** The namespace's NetworkPolicies that are no cluster's; undefined unless all are known. */
+  /** The namespace's NetworkPolicies that belong to no cluster; undefined unless all are known. */
   foreignPoliciesIn(namespace: string): readonly V1NetworkPolicy[] | undefined {
     const informers = [this.#foreignPolicies, this.#of(resources.networkPolicy)];
     if (!informers.every((informer) => informer.knows(namespace))) return undefined;

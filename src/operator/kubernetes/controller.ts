@@ -36,13 +36,13 @@ export type ControllerOptions = Pick<RunnerOptions, 'connect'> & {
   readonly events: EventRecorder;
   /** Checked before every change; false as soon as the lease may have been lost. */
   readonly mayAct: () => boolean;
-  /** Its warning goes into the status of every cluster. */
+  /** The warning about outdated CRDs, which goes into the status of every cluster. */
   readonly crds?: Pick<InstalledCrds, 'warning'>;
   /** How many clusters may add a member at once. */
   readonly copiesMax?: number;
   /** The heap for all caches; by default half of it. */
   readonly cacheBytesMax?: number | undefined;
-  /** Whether it only watches the members, while another pod has the lease. */
+  /** Whether the controller only watches the members, because another pod has the lease. */
   readonly isPassive?: boolean;
 };
 
@@ -78,7 +78,7 @@ export class Controller {
         this.#queue.add(key);
       },
       onSynced: () => {
-        // Copies that the last operator began are counted before any pass can add to them.
+        // Count the learners that the previous operator added, before any pass can add more.
         for (const key of caches.keys()) {
           const status = caches.parsed(key)?.status;
           if (status?.members.some(({ isLearner }) => isLearner))
@@ -121,7 +121,7 @@ export class Controller {
     return [...this.#runners.values()].map(({ cluster }) => cluster);
   }
 
-  /** Whether this passive pod reaches the members, and the pod that writes their status does not. */
+  /** Whether this passive pod reaches the members, while the acting pod does not. */
   passiveReachesMore(): boolean {
     const views = [...this.#caches.keys()].flatMap((key) => {
       const cluster = this.#caches.parsed(key);
@@ -147,9 +147,9 @@ export class Controller {
   }
 
   /**
-   * One pass begins in each turn of the event loop. If all workers began together, their handshakes
-   * would make a turn take seconds on a busy node, and the lease would run out. Passes that only
-   * wait for answers still fill all workers, because turns are short then.
+   * Lets only one pass begin in each turn of the event loop. If all workers began together, their
+   * TLS handshakes would make a turn take seconds on a busy node, and the lease would expire.
+   * Passes that only wait for answers still fill all workers, because the turns are short then.
    */
   #nextTurn(): Promise<void> {
     this.#lastStart = this.#lastStart.then(yieldToLoop);
@@ -171,7 +171,8 @@ export class Controller {
     if (manifest === undefined) {
       this.#forget(key);
       if (hasCopies) return BLOCKED_RETRY_MS.lasting;
-      // A list that lacks this cluster does not wake it, and its users would never be released.
+      // Retry until the clusters are listed. A list that lacks this cluster does not queue its key,
+      // so its users would never be released.
       return isKnown ? undefined : BLOCKED_RETRY_MS.passing;
     }
     const tooLarge = objectsTooLarge(this.#caches.trimmedOf(key));
@@ -192,7 +193,10 @@ export class Controller {
       : runner.pass(cluster));
   }
 
-  /** Only reports the eviction: in the status, or in an event if the cluster itself is not cached. */
+  /**
+   * A pass over an evicted namespace only reports the eviction: in the status, or in an event if
+   * the EtcdCluster itself is not cached.
+   */
   async #passWithout(evicted: readonly Resource[], namespace: string, key: string) {
     const { isPassive, events, mayAct } = this.#options;
     const blocker = namespaceTooLarge(namespace, evicted);
@@ -236,7 +240,10 @@ export class Controller {
     if (!this.#options.mayAct()) throw new Error('this operator pod does not hold the lease');
   }
 
-  /** The CRD's rules reject an invalid manifest, but it may predate them. */
+  /**
+   * Reports an invalid manifest. The CRD's rules reject those, but a manifest may predate the
+   * rules.
+   */
   async #refuse(key: string, manifest: object, problems: readonly string[]): Promise<undefined> {
     this.#options.log.error('an EtcdCluster is not valid', { cluster: key, problems });
     const bare = parseEtcdCluster({ ...manifest, spec: { fastFailover: { enabled: false } } });

@@ -5,24 +5,26 @@ import { reconcileLimits } from '../core/limits.ts';
 import { copyWaitReason } from '../core/operations/phases.ts';
 import { namespaceOf } from '../kubernetes-client/resources.ts';
 
-/** A member that cannot be added or started copies nothing, so it soon lets the next one go. */
+/**
+ * A member that cannot be added or started copies nothing, so it frees its slot after this time.
+ */
 const STUCK_MS = 120_000;
 /** The part of the slots that one namespace may hold. */
 const NAMESPACE_SHARE = 3 / 4;
 
 /**
- * Limits how many clusters add a member at once. Each new member gets a whole store over the
- * network, and the loss of a zone asks for that in every cluster. The statuses say who copies and
- * who waits, so a restarted operator goes on with the same count.
+ * Limits how many clusters add a member at once. Each new member copies a whole store over the
+ * network, and after the loss of a zone every cluster needs a new member. The statuses say which
+ * clusters copy and which wait, so a restarted operator continues with the same count.
  */
 export class CopyLimit {
   readonly #max: number;
   readonly #share: number;
   readonly #clock: Clock;
   readonly #wake: (key: string) => void;
-  /** Until when each cluster counts. */
+  /** The clusters that hold a slot, and until when. */
   readonly #copying = new Map<string, number>();
-  /** In the order of arrival, with whether the cluster is degraded. */
+  /** The waiting clusters in the order of arrival, and whether each is degraded. */
   readonly #waiting = new Map<string, boolean>();
 
   constructor(max: number, clock: Clock, wake: (key: string) => void) {
@@ -37,7 +39,7 @@ export class CopyLimit {
     return !this.#hasSlot(this.#slotsHeld(), key) && !this.#copying.has(key);
   }
 
-  /** Counts the cluster from now on, unless another pass has taken the last slot meanwhile. */
+  /** Gives the cluster a slot, unless another pass has taken the last slot meanwhile. */
   take(key: string): boolean {
     if (this.holdsBack(key)) return false;
     if (!this.#copying.has(key)) this.#copying.set(key, this.#clock.wallMs() + STUCK_MS);
@@ -62,8 +64,9 @@ export class CopyLimit {
   }
 
   /**
-   * The waiting cluster that gets a free slot: one of the namespace that holds the fewest, and of
-   * those a degraded one. The order is this because a tenant can degrade its clusters at will.
+   * The waiting cluster that gets a free slot. The namespace with the fewest slots comes first, and
+   * then a degraded cluster. Degradation counts only second, because a tenant can degrade its
+   * clusters at will.
    */
   #next(): string | undefined {
     const held = this.#slotsHeld();
@@ -79,7 +82,10 @@ export class CopyLimit {
     return all < this.#max && (held.get(namespaceOf(key)) ?? 0) < this.#share;
   }
 
-  /** By namespace. Learners that a tenant adds by hand count only up to its share. */
+  /**
+   * The slots held by each namespace. Learners that a tenant adds by hand count only up to the
+   * namespace's share.
+   */
   #slotsHeld(): ReadonlyMap<string, number> {
     const nowMs = this.#clock.wallMs();
     const held = new Map<string, number>();

@@ -4,13 +4,16 @@ import { crdOf, type OpenApiSchema, resources } from '../api/crd.ts';
 import { apiVersion } from '../api/etcd-cluster.ts';
 import type { ApiVerbs } from '../kubernetes-client/kubernetes-client.ts';
 
-/** A warning goes soon after its cause has. CRDs rarely become older, so that is seen later. */
+/**
+ * Outdated CRDs are checked often, so that the warning ends soon after an update. Current CRDs
+ * rarely become outdated, so they are checked less often.
+ */
 const CHECK_MS = { outdated: 60_000, current: 3_600_000 };
 const NAMED_MAX = 3;
 
 /**
  * Finds out whether the installed CRDs are older than the operator. It reads the API server's
- * OpenAPI document, which every account may, so it needs no right to CRDs.
+ * OpenAPI document, which every account may read, so it needs no permission for CRDs.
  */
 export class InstalledCrds {
   readonly #client: ApiVerbs<'schemas'>;
@@ -22,7 +25,7 @@ export class InstalledCrds {
     this.#log = log;
   }
 
-  /** Undefined if they are current, or not known. */
+  /** Undefined if the CRDs are current, or not known. */
   get warning(): string | undefined {
     return this.#warning;
   }
@@ -35,7 +38,7 @@ export class InstalledCrds {
     }
   }
 
-  /** Resolves to whether they are known to be current. A failed read leaves the last verdict. */
+  /** Resolves to whether the CRDs are known to be current. A failed read keeps the last warning. */
   async check(signal?: AbortSignal): Promise<boolean> {
     try {
       const warning = warningOf(await this.#client.schemas<OpenApiSchema>(apiVersion, signal));

@@ -58,15 +58,16 @@ export type ObjectAction = Exclude<PlatformAction, TrialAction | SaveBackup | Fo
 
 /**
  * No stored object has this version, because a store's first write gets revision 2. The API server
- * compares versions only if the object exists, so an apply with this one can only create. A POST
- * would give the fields another manager, and later applies could not remove them.
+ * compares versions only if the object exists, so an apply with this version can only create. A
+ * POST would give the fields another manager, and later applies could not remove them.
  */
 export const NO_VERSION = '1';
 
 /**
  * Executes the actions that change Kubernetes objects. Every write names a UID, so it cannot hit an
- * object that was deleted and recreated meanwhile. One that restarts or stops a member, or changes
- * a claim, also names a version. Every response reaches the cache before the action counts as done.
+ * object that was deleted and recreated meanwhile. A write that restarts or stops a member, or
+ * changes a claim, also names a resourceVersion. Every response reaches the cache before the action
+ * counts as done.
  */
 export class KubernetesActions {
   readonly #writer: ObjectWriter;
@@ -171,7 +172,7 @@ export class KubernetesActions {
         const annotations = { [key]: null, [annotationKeys.grown]: 'true' };
         return await patch({ annotations }, spec).catch((error: Error) => {
           if (!hasStatus(error, 403, 422)) throw error;
-          // The status reports the refusal from here.
+          // The refusal is recorded in an annotation, from which the status reports it.
           const refusal = `${action.sizeRequest} ${error.message}`;
           return known?.annotations?.[key] === refusal
             ? undefined
@@ -191,7 +192,7 @@ export class KubernetesActions {
         if (known?.uid !== uid || origin === undefined || origin === cluster.metadata.uid) return;
         return await patch({
           labels: memberLabels(cluster, action.memberName),
-          // The member will write to the volume, so what was read of it is outdated.
+          // The member will write to the volume, so the recorded contents become outdated.
           annotations: { [annotationKeys.origin]: origin, [annotationKeys.contents]: null },
         });
       }
@@ -217,13 +218,16 @@ export class KubernetesActions {
         // applyRetention then sets the owner.
         return await patch({ labels: { [labelKeys.retained]: null, [labelKeys.replaced]: null } });
       case 'delete-volume':
-        // A Memory volume is its pod.
+        // An in-memory volume has no claim, and ends with its pod.
         if (!isInMemory(cluster))
           await this.#delete(resources.volumeClaim, name, uid, known?.resourceVersion);
     }
   }
 
-  /** An API server without the feature drops the field and reports success. That is a refusal. */
+  /**
+   * An API server without VolumeAttributesClasses drops the field and reports success. This turns
+   * that into a refusal.
+   */
   async #modifyVolume(name: ObjectName, uid: string, className: string): Promise<void> {
     const { volumeClaim } = resources;
     const { resourceVersion } = this.#cache.known(volumeClaim, name)?.metadata ?? {};
@@ -249,7 +253,10 @@ export class KubernetesActions {
     await this.#patch(resource, nameOf(object), uid, { annotations });
   }
 
-  /** What admission makes of the image or command line is recorded, so that it is not reverted. */
+  /**
+   * Admission may change the image or the command line. The stored form is recorded, so that the
+   * operator does not revert it as a manual edit.
+   */
   async #ensureMember(
     cluster: EtcdCluster,
     plan: MemberPlan,
@@ -277,7 +284,7 @@ export class KubernetesActions {
     const present = this.#cache.known(resources.volumeClaim, nameOf(claim));
     const { spec } = (present ?? {}) as V1PersistentVolumeClaim;
     // The storage class is immutable, as is volumeAttributesClassName until the claim is bound.
-    // Requesting another would fail the whole write.
+    // Requesting another value would fail the whole write.
     if (spec !== undefined && claim.spec !== undefined) {
       const { storageClassName, volumeAttributesClassName } = spec;
       delete claim.spec.volumeAttributesClassName;
@@ -287,10 +294,10 @@ export class KubernetesActions {
   }
 
   /**
-   * Switches a founder to joining, in two idempotent writes: the template for future pods, with a
-   * strategy that leaves the current pod running, and the annotation that the current pod reads
-   * when its container restarts. Pods of the first release lack that annotation and change only
-   * when they are recreated.
+   * Switches a founder from bootstrapping to joining, in two idempotent writes. The first changes
+   * the template for future pods, with a strategy that leaves the current pod running. The second
+   * changes the annotation that the current pod reads when its container restarts. Pods of the
+   * first release lack that annotation, and change only when they are recreated.
    */
   async #settleMember(name: ObjectName, uid: string): Promise<void> {
     const known = this.#cache.known(resources.statefulSet, name) as V1StatefulSet | undefined;
@@ -320,8 +327,8 @@ export class KubernetesActions {
   }
 
   /**
-   * Names the version at which the pod was unready. A deletion that arrives late then cannot hit a
-   * pod that serves again, after its restart was taken back.
+   * Deletes a pod only at the resourceVersion at which it was unready. A deletion that arrives late
+   * then cannot hit a pod that serves again after its restart was withdrawn.
    */
   async #deleteUnready(name: ObjectName, uid: string): Promise<void> {
     const known = this.#cache.known(resources.pod, name) as V1Pod | undefined;

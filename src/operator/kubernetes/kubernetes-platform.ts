@@ -128,14 +128,16 @@ export class KubernetesPlatform implements Platform {
         (await claimStrayVolumes(reader, [...found.statefulSets, ...found.volumeClaims]));
       if (blocker !== undefined) return blocker;
     }
-    // Taken first: a later one could lack objects that have not been looked up.
+    // The snapshot is taken now, because a later snapshot could lack objects that were not looked
+    // up.
     const snapshot = this.snapshot(cluster, []);
     const policies = caches.foreignPoliciesIn(cluster.metadata.namespace);
     const isPlacementUnread = caches.awaitsNodes || this.#affinities.hasUnread;
     const deletedClaims = await this.#deletedClaims.read(cluster, caches.objectsOf(cluster));
     const explained = await withRefusals(client, cluster.metadata.namespace, snapshot);
     const refusedWrites = this.#refusals.of(cluster);
-    // A new cluster decides only once, so it tries again. A running one must not be held up.
+    // A new cluster chooses its defaults only once, so a failed read fails its pass, which is then
+    // retried. A running cluster must not be held up by such a read.
     const unlessNew = (error: unknown): undefined => {
       if (snapshot.workloads.length === 0) throw error;
     };
@@ -164,7 +166,9 @@ export class KubernetesPlatform implements Platform {
     };
   }
 
-  /** A new cluster cannot wait for the cache, because its policy must precede its pods. */
+  /**
+   * A new cluster cannot wait for the cache, because its NetworkPolicy must exist before its pods.
+   */
   async #listPolicies(cluster: EtcdCluster) {
     if (cluster.status?.clusterID || !this.#parts.settings.runsInPod) return undefined;
     return await readForeignPolicies(this.#parts.client, cluster);
@@ -193,7 +197,10 @@ export class KubernetesPlatform implements Platform {
     return stored !== undefined;
   }
 
-  /** It is no warning in the status, because the two would keep overwriting that. */
+  /**
+   * This is an event and not a warning in the status, which the two operators would keep
+   * overwriting.
+   */
   async #warnOfOtherWriters(cluster: EtcdCluster, nowMs: number): Promise<void> {
     const { caches, log } = this.#parts;
     const known: StoredStatus | undefined = caches.cluster(this.#key);

@@ -47,9 +47,14 @@ export const leaderElectionTimes = Object.freeze({
 
 export type LeaseEnd = 'lost' | 'aborted' | 'yielded';
 
-/** On the Lease: the passive pod that asks for it. Each renewal clears it. */
+/**
+ * An annotation on the Lease, which names the passive pod that asks for it. Each renewal clears it.
+ */
 const successorNote = 'etcd-ts.dev/successor';
-/** A pod that got the lease by asking keeps it this long, which bounds any back and forth. */
+/**
+ * A pod that got the lease by asking keeps it at least this long, so that two pods cannot keep
+ * passing it back and forth.
+ */
 const TENURE_MS_MIN = 600_000;
 
 /** The timeout for a release at shutdown; an unreleased lease simply expires. */
@@ -87,7 +92,7 @@ export class LeaderElection {
     return this.#isLeading && this.#sinceRenewalMs() < this.#options.renewDeadlineMs;
   }
 
-  /** Reads the lease without taking it, so that an abandoned one starts to expire now. */
+  /** Reads the lease without taking it, so that an abandoned lease starts to expire now. */
   async observe(signal: AbortSignal): Promise<void> {
     const limit = AbortSignal.any([signal, AbortSignal.timeout(this.#options.retryMs)]);
     try {
@@ -172,7 +177,7 @@ export class LeaderElection {
       } else {
         if (!this.#mayTake(lease)) return await this.#ask(lease, signal);
         this.#noteRequest(lease);
-        // The resourceVersion makes this a compare-and-swap: of two takers one is refused.
+        // The resourceVersion makes this a compare-and-swap: if two pods try, one is refused.
         await this.#client.replace(resources.lease, this.#leaseOf(lease), signal);
       }
       this.#renewedMs = beganMs;

@@ -19,7 +19,9 @@ export class Leadership {
     return this.#elections.every(({ isLeading }) => isLeading);
   }
 
-  /** Resolves when all leases are held. Rejects if one is lost meanwhile or the signal aborts. */
+  /**
+   * Resolves when all leases are held. Rejects if a lease is lost meanwhile, or the signal aborts.
+   */
   async acquire(signal: AbortSignal): Promise<void> {
     const lost = new AbortController();
     // An uninstalled operator loses its rights before it can release its leases. Observing them

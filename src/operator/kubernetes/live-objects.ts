@@ -42,7 +42,8 @@ export async function findMissing(
 function missingOf(cluster: EtcdCluster, found: ClusterObjects): readonly Missing[] {
   const workloadOf = (member: string): string =>
     recordedMember(cluster, member)?.workloadName ?? member;
-  // After a restore a claim's name has a suffix, and the status forgets a claim that is gone.
+  // The workload is asked first, because a claim's name has a suffix after a restore, and the
+  // status forgets a claim that is gone.
   const claimOf = (member: string): string =>
     found.statefulSets
       .find((one) => belongsTo(cluster, one) && memberOf(one).includes(member))
@@ -96,7 +97,10 @@ async function find(
   await onRelabelled(`restored the labels of ${resource.kind} ${name}`);
 }
 
-/** A claim that a person has made again has no mark of ours. A member is ready only on its own data. */
+/**
+ * Whether a ready member runs on the claim. A claim that a person has recreated has none of our
+ * labels, but a member becomes ready only on its own data, so the claim must be ours.
+ */
 function servesFrom(cluster: EtcdCluster, { pods }: ClusterObjects, claim: string): boolean {
   return pods.some(
     (pod) =>

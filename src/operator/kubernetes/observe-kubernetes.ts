@@ -97,7 +97,7 @@ export function leftoversOf(cluster: EtcdCluster, found: ClusterObjects): Leftov
     (object) => isEarlier(object) && isOrphan(object),
   );
   const uids = new Set(orphans.map(({ metadata }) => metadata?.uid));
-  // The pod of a trial restore has no UID, and holds no member's name.
+  // The pod of a trial restore has no label with the cluster's UID, and holds no member's name.
   const pods = found.pods.filter(({ metadata }) => metadata?.labels?.[labelKeys.member]);
   const all = [...found.statefulSets, ...pods, ...found.volumeClaims, ...found.others];
   const leaving = all.filter((object) => {

@@ -1,15 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
 
 /**
- * One foreign change may be a person's, a backup tool's, or a late write of the last lease holder.
- * This many within the window are another operator's.
+ * A single foreign change may come from a person, a backup tool, or a late write of the previous
+ * lease holder. This many changes within the window come from another operator.
  */
 const CHANGES_MIN = 3;
 const WINDOW_MS = 600_000;
 
 /**
- * Notices a second installation by the changes of a cluster's status that this one has not made.
- * That works for every release of the other. An idle cluster gets no writes, and shows nothing.
+ * Detects a second operator installation by changes of a cluster's status that this operator has
+ * not made. That works whatever the release of the other operator is. An idle cluster gets no
+ * writes, and so reveals nothing.
  */
 export class OtherWriters {
   /** The status as it was last seen or written; absent while a write's result is unknown. */
@@ -17,7 +18,10 @@ export class OtherWriters {
   #changesMs: readonly number[] = [];
   #toldMs = -Infinity;
 
-  /** Takes the stored status. Returns true, once a window, if another operator keeps changing it. */
+  /**
+   * Takes the stored status. Returns true, at most once per window, if another operator keeps
+   * changing it.
+   */
   isFoundIn(status: unknown, nowMs: number): boolean {
     const isChanged = this.#last !== undefined && !isDeepStrictEqual(this.#last.status, status);
     this.#last = { status };
@@ -29,7 +33,9 @@ export class OtherWriters {
     return true;
   }
 
-  /** Passes the result of our own write on. One that fails may still have been stored. */
+  /**
+   * Awaits our own write and remembers its result. A write that fails may still have been stored.
+   */
   async watch<T extends { readonly status?: unknown }>(
     write: Promise<T | undefined>,
   ): Promise<T | undefined> {

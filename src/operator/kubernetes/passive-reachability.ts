@@ -1,4 +1,7 @@
-/** Decides whether a passive pod requests the lease, because the leader cannot reach the members. */
+/**
+ * Decides whether a passive pod asks for the lease, because the acting pod cannot reach the
+ * members.
+ */
 
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
@@ -12,8 +15,9 @@ const unseenMsMin = 20_000;
 const silenceMsMax = 5_000;
 
 /**
- * Whether the passive pod reaches what the acting pod cannot, in most namespaces. Each namespace
- * has one vote, however many clusters it has, so one tenant's NetworkPolicy outvotes no other.
+ * Whether, in most namespaces, the passive pod reaches members that the acting pod cannot reach.
+ * Each namespace has one vote, however many clusters it has, so that one tenant's NetworkPolicy
+ * cannot outvote the other tenants.
  */
 export function passiveReachesMore(all: readonly Views[], nowMs: number): boolean {
   const available = ({ cluster }: Views) => conditionIn(cluster.status, 'Available');

@@ -11,13 +11,15 @@ export type StatusClient = ApiVerbs<'mergePatch'>;
 
 /** The minimum interval between status writes that only update revisions and sizes. */
 export const STATS_INTERVAL_MS = 10_000;
-/** The same for a replica, which gets passes all the time and whose figures never stand still. */
+/**
+ * The same interval for a replica, which gets passes all the time and whose figures keep changing.
+ */
 const REPLICA_INTERVAL_MS = 60_000;
 
 /**
  * Whether to write the status: immediately for a meaningful change, occasionally if only figures
- * changed. Otherwise a busy cluster would write in every pass and wake every watcher. Log
- * indexes alone are never worth it: the operator's own questions about users advance them.
+ * changed. Otherwise a busy cluster would write in every pass and wake every watcher. Log indexes
+ * alone never cause a write, because the operator's own reads of users advance them.
  */
 export function isWorthWriting(
   stored: EtcdClusterStatus | undefined,
@@ -35,7 +37,7 @@ export function isWorthWriting(
   const hashOf = (status: EtcdClusterStatus): string =>
     contentHash({
       ...status,
-      // This follows the members' revisions.
+      // This field changes with the members' revisions.
       highestRevision: 0,
       ...(figures && status.replica && { replica: { ...status.replica, ...replicaFigures } }),
       ...(figures && status.quotas && { quotas: { ...status.quotas, prefixes: [] } }),
@@ -49,7 +51,10 @@ const replicaFigures = {
   ...{ verifiedRevision: 0, verifiedTime: '' },
 };
 
-/** A member's sizes include the few bytes that it has yet to write, as after a login. */
+/**
+ * Sizes are compared in pages, because they include the few bytes that a member has yet to write,
+ * such as after a login.
+ */
 function pagesOf({ dbSize, dbSizeInUse }: EtcdClusterStatus['members'][number]) {
   return { dbSize: Math.floor(dbSize / 4_096), dbSizeInUse: Math.floor(dbSizeInUse / 4_096) };
 }

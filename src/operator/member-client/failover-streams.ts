@@ -25,7 +25,7 @@ export type ObservableMember = Pick<MemberClient, 'observe' | 'ping' | 'read'>;
 export type StreamListeners = {
   /** Something that a pass or a failover could depend on has changed. */
   readonly onChange: () => void;
-  /** Called after each tick: a member's silence causes no event. */
+  /** Called after each tick, because a member's silence causes no event by itself. */
   readonly onTick: () => void;
 };
 
@@ -35,7 +35,7 @@ type Stream = {
   state: ObservedStream['state'];
   last?: ObserveResponse;
   receivedMs: number;
-  /** The running time since which a ping's answer is due. */
+  /** The running time since which an answer to a ping has been due. */
   dueSinceMs?: number | undefined;
   isPinged: boolean;
   isSilent: boolean;
@@ -45,13 +45,16 @@ type Stream = {
   isWaiting: boolean;
 };
 
-/** The pause before a redial doubles, and up to half of it is left out at random. */
+/** The pause before a redial doubles with each failure. Jitter shortens it by up to half. */
 const REDIAL_MS = { first: 50, longest: 10_000 };
-/** The least pause after a refused login, and after an unanswered one, which cost a slow hash. */
+/** The minimum pause after a refused or unanswered login, because each login costs a slow hash. */
 const LOGIN_MS = { refused: 5_000, unanswered: 500 };
-/** A member that owes a sign of life for this long is silent; as long as a call would wait. */
+/**
+ * A member counts as silent if it has not answered a ping for this long, which is also how long a
+ * call would wait.
+ */
 const SILENT = { msMin: 2_000, heartbeats: 10, msMax: 60_000 };
-/** A peer is reported as missed after about this many heartbeats. */
+/** A member reports a peer as missed after about this many heartbeats. */
 const MISSED_HEARTBEATS = 3;
 /** Bounds the warnings copied into the status; a member has one per kind. */
 const STORAGE_WARNINGS_MAX = 8;
@@ -70,9 +73,9 @@ export class FailoverStreams {
   readonly #streams = new Map<string, Stream>();
   readonly #running: RunningTime;
   readonly #servingReports: ServingReports;
-  /** Everything that arrived before this running time has been read. */
+  /** The running time up to which everything that has arrived has also been read. */
   #caughtUpMs = 0;
-  /** The running time until which every tick is passed on. */
+  /** The running time until which `onTick` is called at every tick. */
   #alertUntilMs = 0;
   #ticks = 0;
   #stopTicking: (() => void) | undefined;
@@ -93,7 +96,7 @@ export class FailoverStreams {
     this.#listeners = listeners;
   }
 
-  /** Opens streams to new pods and closes those to pods that are not named any more. */
+  /** Opens streams to new pods, and closes the streams to pods that are no longer targets. */
   setTargets(targets: readonly StreamTarget[]): void {
     for (const [name, { target, cancel }] of this.#streams) {
       if (targets.some((one) => isSameTarget(one, target))) continue;
@@ -105,8 +108,9 @@ export class FailoverStreams {
   }
 
   /**
-   * Runs `work` once all that has arrived is read. Reports age only here. After a stall, timers and
-   * passes run before pending reports are read, and a healthy leader would look silent to them.
+   * Runs `work` once everything that has arrived has been read. Only then do reports count as
+   * older. After a stall of the operator, timers and passes run before the pending reports are
+   * read, and a healthy leader would otherwise look silent.
    */
   whenCaughtUp(work: () => void): void {
     const runningMs = this.#running.read();
@@ -147,13 +151,18 @@ export class FailoverStreams {
     return this.#streams.get(memberName)?.isSilent === true;
   }
 
-  /** The member answers calls, so its stream does not wait for the end of a back-off. */
+  /**
+   * Reopens the stream of a member that answers calls, without waiting for the end of the back-off.
+   */
   redial(memberName: string): void {
     const stream = this.#streams.get(memberName);
     if (stream?.isWaiting === true) this.#listen(stream);
   }
 
-  /** Pings the connected members. A leader may be overdue by `overdueMs` already. */
+  /**
+   * Pings the connected members. The leader's answer counts as overdue by `overdueMs` from the
+   * start.
+   */
   pingAll(except?: string, overdueMs = 0): void {
     for (const [name, stream] of this.#streams) {
       if (name === except || stream.state.kind !== 'connected') continue;
@@ -214,7 +223,8 @@ export class FailoverStreams {
       (report) => this.#isOpen(stream) && this.#reported(stream, report),
       (error) => this.#isOpen(stream) && this.#ended(stream, error),
     );
-    // A first report may wait for a login, and the ping shows whether anything is at the address.
+    // The first report may wait for a login, so a ping shows whether anything listens at the
+    // address.
     this.#ping(stream, 0);
   }
 
@@ -226,7 +236,7 @@ export class FailoverStreams {
     this.#startTicks();
     void stream.member.ping().then((isAnswered) => {
       stream.isPinged = false;
-      // A quick failure is no silence either: a call gets its error at once.
+      // A quick failure does not count as silence either, because a call would also fail at once.
       const isQuick = this.#clock.monotonicMs() - askedMs < SILENT.msMin;
       if (this.#isOpen(stream) && (isAnswered || isQuick)) this.#heard(stream);
     });
@@ -301,7 +311,8 @@ export class FailoverStreams {
     if (this.#caughtUpMs < this.#alertUntilMs || streams.some(isDue)) this.#listeners.onTick();
     else if (!streams.some((one) => one.isSilent && one.state.kind === 'connected'))
       this.#endTicks();
-    // The mark on a silent member's pod may have failed, or been undone.
+    // Keep ticking slowly, because marking a silent member's pod as unready may have failed or been
+    // undone.
     else if (this.#ticks % 10 === 0) this.#listeners.onTick();
   }
 }

@@ -2,7 +2,10 @@ import type { Clock } from '../../base/clock.ts';
 import { isFilling } from '../core/alarms.ts';
 import type { MemberReport, MemberView } from '../core/observed.ts';
 
-/** Only the metrics show compactions in every release, and they are too large for every pass. */
+/**
+ * The metrics are the only source for compactions that every release has, and they are too large to
+ * read in every pass.
+ */
 const FRESH_MS = 300_000;
 
 type Compaction = MemberReport['compaction'];
@@ -19,7 +22,7 @@ export class LastCompactions {
     this.#read = read;
   }
 
-  /** No pass waits for an answer: a later one gets it. */
+  /** No pass waits for the metrics. A later pass gets the answer. */
   follow(views: readonly MemberView[]): readonly MemberView[] {
     const before = this.#known;
     this.#known = new Map();

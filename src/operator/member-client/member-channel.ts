@@ -4,7 +4,9 @@ import { ownUserAgent } from '../../base/reports/client-summary.ts';
 import { Channel, keepAliveMsMin } from '../../client/channel.ts';
 import { isSameTls, type TlsCredentials } from './member-credentials.ts';
 
-/** As long as a member waits for the answer to its own ping, so that a busy one is not cut off. */
+/**
+ * As long as a member waits for the answer to its own ping, so that a busy member is not cut off.
+ */
 const PING_TIMEOUT_MS = 20_000;
 
 type Connection = {
@@ -32,8 +34,8 @@ export class TlsContexts {
 
 /**
  * The connection to one member. New certificates open a new connection for all later calls. Calls
- * in flight finish on the old one, which then closes. So does one that has failed: gRPC would
- * keep redialing by itself, and refuse calls in between.
+ * in flight finish on the old connection, which then closes. A connection that has failed is
+ * replaced too, because gRPC would keep redialing by itself, and refuse calls in between.
  */
 export class MemberChannel {
   readonly #endpoint: URL;
@@ -52,7 +54,10 @@ export class MemberChannel {
     this.#contexts = contexts;
   }
 
-  /** A channel for one call; `done` takes its status code at its end. Throws on invalid PEM. */
+  /**
+   * A channel for one call. Pass the call's status code to `done` when it ends. Throws on invalid
+   * PEM.
+   */
   forCall(): { readonly channel: Channel; readonly done: (code?: number) => void } {
     const connection = this.#connection();
     connection.calls += 1;
@@ -89,7 +94,7 @@ export class MemberChannel {
   }
 }
 
-/** Members run beside the operator, so no proxy is asked. */
+/** Members run in the operator's own network, so no proxy is used. */
 function connect({ hostname, port }: URL, tls: ClientTls | undefined): Channel {
   const target = `${hostname}:${port || (tls ? '443' : '80')}`;
   return new Channel(
@@ -97,8 +102,8 @@ function connect({ hostname, port }: URL, tls: ClientTls | undefined): Channel {
     {
       'grpc.enable_channelz': 0,
       'grpc.primary_user_agent': ownUserAgent,
-      // Pings find a connection whose other end is gone without a word, as after a node's loss.
-      // They go out only while a call is open: etcd takes no others.
+      // Pings detect a connection whose other end has vanished, as after the loss of a node. They
+      // are sent only while a call is open, because etcd refuses other pings.
       'grpc.keepalive_time_ms': keepAliveMsMin,
       'grpc.keepalive_timeout_ms': PING_TIMEOUT_MS,
     },

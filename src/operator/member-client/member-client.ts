@@ -27,16 +27,18 @@ const CHANGE_TIMEOUT_MS = 10_000;
  */
 const LOGIN_TIMEOUT_MS = 5_000;
 /**
- * Logins per call. A token that another client just obtained may be refused too, or arrive late.
+ * The most logins for one call. A token that another client has just obtained may be refused too,
+ * or arrive late.
  */
 const LOGINS_MAX = 8;
 /**
- * A member may run any image, and two bytes of an answer can decode to a whole object. Only users,
- * roles and quotas need much: an EtcdRole can have 256 ranges of two keys of 1,024 characters, and
- * a cluster 1,000 prefixes of 256 bytes.
+ * Answers are limited, because a member may run any image, and two bytes of an answer can decode to
+ * a whole object. Only users, roles and quotas need the large limit: an EtcdRole can have 256
+ * ranges with two keys of 1,024 characters each, and a cluster can have 1,000 prefixes of 256
+ * bytes.
  */
 const ANSWER_BYTES_MAX = { usual: 64 * 1024, large: 640 * 1024 };
-/** A pass compares every listed member with every other. */
+/** The member list is limited, because a pass compares every listed member with every other. */
 export const MEMBERS_MAX = 128;
 
 /** The calls that change a cluster, and that read its users. */
@@ -149,8 +151,8 @@ export class MemberClient {
   }
 
   /**
-   * Resolves to whether the process behind the stream answers; a refusal is an answer too. It needs
-   * no login, and waits for as long as the connection lasts.
+   * Resolves to whether the process behind the stream answers. A refusal counts as an answer. The
+   * ping needs no login, and waits for as long as the connection lasts.
    */
   async ping(): Promise<boolean> {
     try {
@@ -175,7 +177,7 @@ export class MemberClient {
       try {
         onReport(report);
       } catch (error) {
-        // Thrown from a listener, it would end the operator.
+        // An error that is thrown from an event listener would end the operator.
         onEnd(error as Error);
         stream.cancel();
       }

@@ -21,9 +21,9 @@ import type { UserTokens } from './user-tokens.ts';
 export type MemberTarget = StreamTarget & {
   /** Only running members are queried: the address of a deleted pod would delay every pass. */
   readonly isRunning: boolean;
-  /** Who a foreign member must prove to be. Without it, its client only reads. */
+  /** The identity that a foreign member must prove. Without this, its client may only read. */
   readonly expected?: ExpectedMember | undefined;
-  /** Whether another program runs it, so that it has no stream for failovers. */
+  /** Whether another program runs the member, which then has no stream for failovers. */
   readonly isForeign?: boolean;
   /** The probe address, if it cannot be derived from the endpoint. */
   readonly probesUrl?: string;
@@ -42,14 +42,20 @@ export type Members = Pick<
   | 'refreshViews'
 > & { readonly clientOf: ClientOf };
 
-/** Members that have not answered during a longer stall of the operator are asked again. */
+/**
+ * If the operator itself stalls for longer than this, members that have not answered are asked
+ * again.
+ */
 const STALL = { msMax: 500, triesMax: 3 };
 
 /** The longest wait for the members' first reports; as long as a call would wait. */
 const FIRST_REPORTS_MS = 2_000;
 
 export type ConnectionOptions = Pick<StreamListeners, 'onTick'> & {
-  /** `isAwaited`: the running pass has yet to ask the members, so this needs no further one. */
+  /**
+   * `isAwaited` means that the running pass has yet to ask the members, so this change needs no
+   * further pass.
+   */
   readonly onChange: (isAwaited?: boolean) => void;
   readonly clock: Clock;
   readonly tokens: UserTokens;
@@ -58,8 +64,8 @@ export type ConnectionOptions = Pick<StreamListeners, 'onTick'> & {
 };
 
 /**
- * The operator's connections to the members of one cluster: one to each, for calls and for the
- * stream of its reports. They follow the pods: a new pod or address is a new connection.
+ * The operator's connections to the members of one cluster. Each member has one connection, for
+ * calls and for the stream of its reports. A new pod or address gets a new connection.
  */
 export class MemberConnections {
   readonly #streams: FailoverStreams;
@@ -119,7 +125,7 @@ export class MemberConnections {
     this.#streams.pingAll();
   }
 
-  /** Without targets, nothing stays open. */
+  /** An empty list closes all connections. */
   setTargets(targets: readonly MemberTarget[]): void {
     this.#targets = targets;
     const left = [...this.#clients].filter(
@@ -158,7 +164,10 @@ export class MemberConnections {
     );
   }
 
-  /** Without them, a new operator would write an incomplete status, and need a second pass. */
+  /**
+   * Without the first reports, a new operator would write an incomplete status, and need a second
+   * pass.
+   */
   async #awaitFirstReports(): Promise<void> {
     this.#firstReports = new AbortController();
     await this.#options.clock.after(FIRST_REPORTS_MS, this.#firstReports.signal).catch(() => {});

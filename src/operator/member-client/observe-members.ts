@@ -40,7 +40,7 @@ async function viewOf(member: AskedMember): Promise<MemberView> {
   const { memberName, client, probesUrl, readPeerPort, isSilent } = member;
   if (isSilent) return { kind: 'unreachable', memberName, reason: lateReason };
   const probes = probesUrl ?? client.endpoint;
-  // A list may cost a member its volume, so it counts only if it is this cluster's.
+  // A member list can cause a volume to be deleted, so it counts only if it is this cluster's.
   const unlessForeign = (list: Partial<PeerList> | undefined, view: MemberView): MemberView => {
     const { clusterId, members } = list ?? {};
     const peerUrls = members?.flatMap((member) => member.peerUrls);
@@ -49,8 +49,9 @@ async function viewOf(member: AskedMember): Promise<MemberView> {
   };
   try {
     const told = await withLogEnd(await reportOf(client), client, probes);
-    // With authentication on, the list needs a login, which is impossible without a leader.
-    // A learner refuses the call, and its list matters once it may be the only survivor.
+    // With authentication on, the list needs a login, which is impossible without a leader. A
+    // learner refuses the call, but its list matters once it may be the only survivor. In both
+    // cases the peer port has the list.
     const lacksList = !told.memberList && (!told.isLearner || told.leader === 0n);
     const own = lacksList ? await readPeerPort?.() : undefined;
     const memberList = own ? { isConfirmed: false, members: own.members } : told.memberList;
@@ -60,11 +61,12 @@ async function viewOf(member: AskedMember): Promise<MemberView> {
     if (isAuthRefusal(error)) {
       const view = await publicViewOf(memberName, probes);
       if (view.kind !== 'public') return view;
-      // This follows the probe's linearizable read, which thereby confirms the list.
+      // The list is read after the probe's linearizable read, which thereby confirms it.
       const own = await readPeerPort?.();
       return unlessForeign(own, { ...view, report: { ...view.report, members: own?.members } });
     }
-    // A member that lacks the log entry of a token lets the call wait, or refuses it in a drain.
+    // A member that has not applied the token's log entry lets the call wait, or refuses it while
+    // draining.
     const { code } = error as { readonly code?: unknown };
     const isUnserved =
       code === grpcStatus.DEADLINE_EXCEEDED ||
@@ -85,7 +87,10 @@ async function viewOf(member: AskedMember): Promise<MemberView> {
   }
 }
 
-/** A client certificate is enough for a report, but the stream with the log's end needs root. */
+/**
+ * Reads the log's end from the metrics. A client certificate is enough for a report, but the stream
+ * that has the log's end needs root's login, which is impossible without a leader.
+ */
 async function withLogEnd(
   report: MemberReport,
   client: MemberClient,

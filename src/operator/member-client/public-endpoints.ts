@@ -9,7 +9,7 @@ import type { TlsCredentials } from './member-credentials.ts';
 const REQUEST_TIMEOUT_MS = 2_000;
 /** Several times the size of a member's extensive metrics. */
 const METRICS_BYTES_MAX = 4 * 1024 * 1024;
-/** The other answers are parsed, or copied into the status. */
+/** The limit for the other answers, which are parsed or copied into the status. */
 const ANSWER_BYTES_MAX = 64 * 1024;
 
 /**
@@ -25,7 +25,7 @@ export async function publicReportOf(endpoint: string): Promise<PublicReport> {
   // Without a leader the probe would wait for one.
   const hasLeader = gaugeOf(first.text, 'etcd_server_has_leader') === 1;
   const hasQuorum = hasLeader && (await ask('/readyz/linearizable_read')).ok;
-  // The probe confirms only what is read after it.
+  // The probe confirms only what is read after it, so the metrics are read again.
   const { text: metrics } = hasQuorum ? await ask('/metrics') : first;
   const gauge = (name: string): number => gaugeOf(metrics, name);
   const [memberId] = idsOf(metrics, 'etcd_server_id');
@@ -60,8 +60,8 @@ export async function publicReportOf(endpoint: string): Promise<PublicReport> {
 export type PeerList = { readonly clusterId: bigint; readonly members: readonly ListedMember[] };
 
 /**
- * Reads a member's own list from its peer port. This is the only source without a login, and
- * before the member has heard from a leader. Undefined if the port does not answer with one.
+ * Reads a member's own list from its peer port. This is the only source without a login, and before
+ * the member has heard from a leader. Undefined if the port does not answer with a list.
  */
 export async function peerListOf(
   address: string,
@@ -83,7 +83,7 @@ export async function peerListOf(
       const isList = clusterId !== undefined && members.length > 0 && members.length <= MEMBERS_MAX;
       if (isList) return { clusterId, members };
     } catch {
-      // The port may be at another stage than the Secrets suggest.
+      // Try the next scheme: the port may be at another TLS stage than the Secrets suggest.
     }
   }
   return undefined;

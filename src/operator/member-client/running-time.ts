@@ -5,7 +5,10 @@ export const TICK_MS = 100;
 /** A longer gap between two readings means that the process was stopped, starved or busy. */
 const GAP_MS_MAX = 150;
 
-/** Advances only while this process runs, so that its own stalls are not a member's silence. */
+/**
+ * A clock that advances only while this process runs, so that a stall of the operator is not
+ * mistaken for a member's silence.
+ */
 export class RunningTime {
   readonly #clock: Clock;
   #lookedMs: number;
@@ -24,7 +27,7 @@ export class RunningTime {
   }
 }
 
-/** Resolves to the work's result, and to the time meanwhile in which this process did not run. */
+/** Resolves to the work's result, and to how long this process was stalled during the work. */
 export async function withStalls<T>(clock: Clock, work: () => Promise<T>) {
   const [running, startedMs] = [new RunningTime(clock), clock.monotonicMs()];
   const result = await work().finally(clock.every(TICK_MS, () => running.read()));

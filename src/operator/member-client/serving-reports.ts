@@ -10,9 +10,9 @@ type Reporting = { readonly member: Pick<MemberClient, 'read'>; readonly last: O
 const PAUSE = { heartbeats: 3, msMin: 100, msMax: 10_000 };
 
 /**
- * Tells a member that is cut off from the others that one of them serves, so that it drains its
- * clients. It cannot tell such a cut from a lost quorum. A member whose disk hangs needs no help,
- * because it can ask the others.
+ * Tells a member that is cut off from the others that one of them still serves, so that the member
+ * drains its clients. By itself, the member cannot tell being cut off from a lost quorum. A member
+ * whose disk hangs needs no help, because it can ask the others.
  */
 export class ServingReports {
   readonly #clock: Clock;
@@ -49,7 +49,10 @@ function isCutOff({ outage, isLearner }: ObserveResponse): boolean {
   return outage.cause === 'NoLeader' || outage.cause === 'Unheard';
 }
 
-/** A report holds until the next, also that of a dead leader. So the leader must prove its quorum. */
+/**
+ * A member's last report stays valid until its next, even if the member was a leader and has died.
+ * So the leader must prove its quorum with a linearizable read.
+ */
 async function report(all: readonly Reporting[], cutOff: readonly Reporting[]): Promise<void> {
   const [leader] = all
     .filter(({ last }) => last.role === 'leader' && last.outage === undefined)

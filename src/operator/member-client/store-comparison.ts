@@ -41,7 +41,8 @@ export class StoreComparison {
       this.#isUnderWay = true;
       void compare(members, voters)
         .then((found) => {
-          // Without a new verdict the last one stands. While one is missing, each pass tries again.
+          // Without a new verdict the last verdict stands. While a member has none, each pass tries
+          // again.
           if (found.size > 0) this.#found = found;
           const isDecided = found.size === voters.length || [...found.values()].includes('alone');
           this.#compared = isDecided ? key : '';
@@ -58,7 +59,7 @@ export class StoreComparison {
   }
 }
 
-/** Swallows Go etcd's answer to a call that it lacks. */
+/** Ignores Go etcd's error for a call that it does not implement. */
 function unknownCall(error: unknown): undefined {
   if ((error as { readonly code?: unknown }).code !== Code.unimplemented) throw error;
 }
@@ -71,8 +72,8 @@ async function compare(
   voters: readonly Reported[],
 ): Promise<ReadonlyMap<bigint, Store>> {
   const revisions = new Set(voters.map(({ report }) => report.revision));
-  // The alarm stops all members at one revision. If that was compacted, its number would get the
-  // hash that they have kept of the compaction, and 0 makes them read their stores.
+  // The alarm stops all members at the same revision. If that revision was compacted, asking for it
+  // would return the hash that they kept from the compaction. 0 makes them read their stores.
   const revision = revisions.size === 1 ? 0 : Math.min(...revisions);
   const lists = voters.map(({ report }) => report.memberList?.members ?? []);
   const size = Math.max(...lists.map((list) => list.filter((one) => !one.isLearner).length));

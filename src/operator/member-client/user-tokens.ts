@@ -64,7 +64,7 @@ export class UserTokens {
   }
 
   /**
-   * Whether a member has asked for a token. That may be the only sign that authentication is on,
+   * Whether a member has demanded a token. That may be the only sign that authentication is on,
    * because a member shows its status to any caller with a certificate.
    */
   get wasDemanded(): boolean {
@@ -76,12 +76,12 @@ export class UserTokens {
     return this.#known(user)?.refusal !== undefined;
   }
 
-  /** Whether that answer is so recent that etcd is not asked again yet. */
+  /** Whether that refusal is so recent that etcd is not asked again yet. */
   isBackingOff(user: UserCredentials): boolean {
     return this.#clock.monotonicMs() < (this.#known(user)?.refusal?.untilMs ?? -Infinity);
   }
 
-  /** Counts a user as refused that can log in, but lacks the rights that the operator needs. */
+  /** Treats a user as refused if it can log in, but lacks the rights that the operator needs. */
   deny({ name, password }: UserCredentials, error: unknown): void {
     const untilMs = this.#clock.monotonicMs() + REFUSED_LOGIN_MS;
     this.#logins.set(name, { password, refusal: { error, untilMs } });
@@ -93,9 +93,10 @@ export class UserTokens {
   }
 
   /**
-   * Replaces a refused token with one that another client has obtained meanwhile, or with a new
-   * one. A very recent token is kept and may be retried, after a pause taken here. Throws the error
-   * of `member`; a refused login is rethrown for a while without asking again.
+   * Replaces a refused token, either with a token that another client has obtained meanwhile, or by
+   * a new login. A very recent token is kept, because it may not have reached the member yet: this
+   * pauses, and the caller retries. Throws the error of `member`. After a refused login, that error
+   * is thrown again for a while without asking.
    */
   async renew(user: UserCredentials, refused: string | undefined, member: LogIn): Promise<void> {
     const known: Login = this.#known(user) ?? { password: user.password };
@@ -129,7 +130,10 @@ export class UserTokens {
     await login;
   }
 
-  /** Falls back to other members: a learner issues no tokens, and knows none after a snapshot. */
+  /**
+   * Falls back to other members, because a learner issues no tokens, and knows none after a
+   * snapshot.
+   */
   async #logIn(user: UserCredentials, member: LogIn): Promise<string> {
     try {
       return await member(user);

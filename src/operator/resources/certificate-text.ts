@@ -9,7 +9,9 @@ import { secretAnnotations, tlsFiles } from './tls-names.ts';
 
 const block = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 
-/** Every pass compares them. A bundle of all public CAs has about 150. */
+/**
+ * The limit is needed because every pass compares the certificates. All public CAs are about 150.
+ */
 export const CERTIFICATES_MAX = 512;
 
 /** Parses all certificates in a PEM text. Returns none if one is malformed or there are too many. */
@@ -27,7 +29,7 @@ export const readCertificates = memoized(
   },
 );
 
-/** A Secret with its certificates parsed. What it lacks is empty. */
+/** A Secret with its certificates parsed. Missing parts are empty. */
 export type TlsSecret = ReturnType<typeof tlsSecret>;
 
 export function tlsSecret(secrets: readonly ObservedSecret[], name: string) {

@@ -25,7 +25,8 @@ export function memberVolumePlan(
     storageClassName,
     sizeRequest: volumeSizeRequest,
     isOwned,
-    // Also if the manifest asks for it, because the next cluster's manifest may say nothing.
+    // This is recorded even if the manifest asks for peer TLS, because the manifest of a cluster
+    // that later adopts the volume may not.
     ...(cluster.spec.tls?.peer && { hasPeerTls: true }),
   };
 }

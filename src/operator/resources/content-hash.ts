@@ -1,6 +1,7 @@
 /**
- * Tells whether two renderings differ, stably over runs and machines: FNV-1a over the canonical
- * text, two lanes. It guards against accidents, not against an adversary.
+ * A hash that shows whether two renderings differ, and is the same on every run and machine. It is
+ * FNV-1a over the canonical text, in two lanes. It guards against accidents, not against an
+ * adversary.
  */
 export function contentHash(value: unknown): string {
   const text = canonicalText(value);

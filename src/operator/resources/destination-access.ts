@@ -34,7 +34,10 @@ const nothing = {
 export const noDestination: DestinationAccess = { ...nothing, location: '' };
 /** Azure's webhook gives a token only to a pod with this label. */
 const azureIdentityLabels = { 'azure.workload.identity/use': 'true' };
-/** Where a node's identity comes from. The SDKs of Azure and Google would ask through the proxy. */
+/**
+ * The servers that give out a node's identity. They must bypass the proxy, which the SDKs of Azure
+ * and Google would otherwise use.
+ */
 const metadataServers = ['169.254.169.254', 'metadata.google.internal.'];
 
 /** `endpoint` is the URL at which the pod reads etcd. */
@@ -118,8 +121,9 @@ export function withClaimLocation(restored: RestoredStatus, { spec }: V1Pod): Re
 }
 
 /**
- * Passes files as text: ca.crt is optional, and a missing file would fail. Without credentials.json
- * kubelet starts nothing and says why, so a misnamed key does not end in the node's identity.
+ * Passes the Secret's files as variables, because ca.crt is optional, and a path to a missing file
+ * would fail. credentials.json is required: without it kubelet starts nothing and says why. A
+ * misnamed key therefore does not fall back to the node's identity.
  */
 function secretVariables({ kind }: CloudBucket, name: string): readonly V1EnvVar[] {
   const ca = { secretKeyRef: { name, key: 'ca.crt', optional: true } };
@@ -130,7 +134,10 @@ function secretVariables({ kind }: CloudBucket, name: string): readonly V1EnvVar
   ];
 }
 
-/** The etcd client follows these variables too. Names end in `.svc`, except in a takeover. */
+/**
+ * The etcd client follows these variables too, so etcd is exempted from the proxy. Its names end in
+ * `.svc`, except in a takeover.
+ */
 function proxyVariables({ kind, proxy }: CloudBucket, endpoint: string): readonly V1EnvVar[] {
   if (proxy === undefined) return [];
   const host = URL.parse(endpoint)?.hostname ?? '.svc';

@@ -10,8 +10,9 @@ const name = 'etcd-ts-root-password';
 const mountPath = '/etc/etcd-ts/root';
 
 /**
- * Gives a founder root's password. It is a file, because kubelet would expand a variable in the
- * manifest's options. It is optional, because the pod must restart after the Secret is lost.
+ * Gives root's password to a founder. The password is a file, because kubelet would expand a
+ * variable if the manifest's options named it. The Secret is optional, because the pod must be able
+ * to restart after the Secret is lost.
  */
 export function founderPasswordPart(
   { rootSecret }: MemberPlan,

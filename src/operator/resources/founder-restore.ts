@@ -21,13 +21,17 @@ export function restoreHash(source: RestoreSource): string {
   return contentHash({ place, name, point, keyPrefix, identity, pod, allowsEmpty });
 }
 
-/** The first marks a pod with the account, labels, volumes or sidecars of its restore. */
+/**
+ * Suffixes of a founder's template hash. `pod` marks a pod that has the service account, labels,
+ * volumes or sidecars of its restore. `source` marks a pod that only mounts the backup's claim or
+ * Secrets.
+ */
 const suffixes = { pod: '-restoring', source: '-restored' };
 
 /**
- * The template hash of a founder. What its pod borrows for the restore makes that differ, so it is
- * restarted later. Otherwise it would need the backup's claim and Secrets after every reboot of its
- * node, when init containers run again.
+ * The template hash of a founder. It gets a suffix if the pod has extra settings for the restore,
+ * so that the founder counts as outdated and is restarted later. Otherwise it would need the
+ * backup's claim and Secrets after every reboot of its node, when init containers run again.
  */
 export function founderHash(templateHash: string, source: RestoreSource | undefined): string {
   const { clientSecretRef, rootPasswordSecretRef } = seedOf(source)?.source ?? {};
@@ -62,9 +66,10 @@ export function usesRestoreIdentity(templateHash: string): boolean {
 }
 
 /**
- * The secrets of a restore. Root gets the password of its Secret, because the one in the backup may
- * be lost. A Secret that the operator makes may not exist yet during the trial, and one that the
- * spec no longer asks for may be gone.
+ * The Secrets of a restore, as variables. Root gets the password of its Secret, because the
+ * password in the backup may be lost. That Secret is optional in two cases: a Secret that the
+ * operator generates may not exist yet during the trial, and a Secret that the spec no longer asks
+ * for may be gone.
  */
 export function restoreEnvironment(
   cluster: EtcdCluster,
@@ -115,7 +120,9 @@ type Fetch = {
   readonly place: DestinationAccess;
 };
 
-/** How a pod gets the data. Undefined for a folder of `etcd-ts up`, or an unresolved reference. */
+/**
+ * How a pod fetches the data. Undefined for a folder of `etcd-ts up`, or an unresolved reference.
+ */
 export function fetchOf(from: RestoreSource | undefined): Fetch | undefined {
   const seed = seedOf(from);
   if (seed !== undefined)

@@ -9,7 +9,10 @@ import { apiVersion, clusterKind, type EtcdCluster } from '../api/etcd-cluster.t
 
 export const labelKeys = Object.freeze({
   cluster: 'etcd-ts.dev/cluster',
-  /** The owner's UID: tells the volumes of an earlier cluster of the same name from ours. */
+  /**
+   * The EtcdCluster's UID. It distinguishes our volumes from those of an earlier cluster of the
+   * same name.
+   */
   clusterUid: 'etcd-ts.dev/cluster-uid',
   member: 'etcd-ts.dev/member',
   /** `true` on a claim that outlived its member on purpose. */
@@ -27,9 +30,9 @@ export const annotationKeys = Object.freeze({
   clientUrl: 'etcd-ts.dev/client-url',
   /** On an EtcdCluster, and from there on its pods: a new value restarts the members. */
   restartedAt: 'etcd-ts.dev/restarted-at',
-  /** On a pod: the UID of the one before it, which makes that one outdated. */
+  /** On a pod: the UID of the pod that it replaces. Setting this makes the earlier pod outdated. */
   replacedPod: 'etcd-ts.dev/replaced-pod',
-  /** On an EtcdCluster, with its UID: it starts although volumes may hold earlier data. */
+  /** On an EtcdCluster, with its UID as the value: start although volumes may hold earlier data. */
   ignoreVolumes: 'etcd-ts.dev/ignore-volumes',
   /** On an EtcdCluster, as UID:CLAIM,CLAIM: the earlier volumes that it starts on. */
   adoptVolumes: 'etcd-ts.dev/adopt-volumes',
@@ -37,7 +40,10 @@ export const annotationKeys = Object.freeze({
   startedEmpty: 'etcd-ts.dev/started-empty',
   /** On a claim that no member uses: what its volume holds. */
   contents: 'etcd-ts.dev/contents',
-  /** The same for one decision of a restore, and whether a later history has continued that data. */
+  /**
+   * On such a claim: what its volume holds, as read for one decision of a restore. `successor` says
+   * whether a later history has continued that data.
+   */
   reading: 'etcd-ts.dev/reading',
   successor: 'etcd-ts.dev/successor',
   ordinal: 'etcd-ts.dev/ordinal',
@@ -72,17 +78,17 @@ export const annotationKeys = Object.freeze({
   attributesClass: 'etcd-ts.dev/initial-attributes-class',
   /** On a claim or a connection Secret: which labels and annotations it has from the manifest. */
   added: 'etcd-ts.dev/added',
-  /** `true` on a claim whose member has peer TLS without `tls.peer` in the manifest. */
+  /** `true` on a claim whose member has peer TLS. */
   peerTls: 'etcd-ts.dev/peer-tls',
   /** On a claim: the protective defaults that its cluster started with. */
   protections: 'etcd-ts.dev/protections',
   /** `true` on a claim that the operator has made larger. */
   grown: 'etcd-ts.dev/grown',
-  /** On the retained claim of a damaged member: its finding. */
+  /** On the retained claim of a damaged member: the damage that the member has found. */
   damage: 'etcd-ts.dev/damage',
   /** On the retained claim of a failed member: when the operator deletes it. */
   keptUntil: 'etcd-ts.dev/kept-until',
-  /** On a StatefulSet or claim: when the operator last made the writes still under way fail. */
+  /** On a StatefulSet or claim: when the operator last revoked its unanswered writes. */
   writesRevokedAt: 'etcd-ts.dev/writes-revoked-at',
   /** On a claim: the rejected size, a space, and the API server's reason. */
   refusedSize: 'etcd-ts.dev/refused-size',
@@ -140,9 +146,10 @@ export function ownerReference(cluster: EtcdCluster): V1OwnerReference {
 }
 
 /**
- * The owners of what members need to run. An open takeover adds a second one, so that they outlast
- * a foreground deletion until the cluster is given back (features/takeover/safeguards.ts). On the
- * way back it is the only one, because Kubernetes keeps removing a deleted owner.
+ * The owners of the objects that members need to run. An unfinished takeover adds a second owner,
+ * so that the objects survive a foreground deletion until the cluster is given back
+ * (features/takeover/safeguards.ts). While the cluster is given back, that is the only owner,
+ * because Kubernetes keeps removing a deleted owner.
  */
 export function ownersOf(cluster: EtcdCluster): V1OwnerReference[] {
   const { anchorUID: uid, phase } = cluster.status?.takeover ?? {};
@@ -169,7 +176,7 @@ export function childMetadata(cluster: EtcdCluster, name: string) {
   };
 }
 
-/** Whether the object belongs to this cluster, and not to an earlier one of the same name. */
+/** Whether the object belongs to this cluster, and not to an earlier cluster of the same name. */
 export function belongsTo(cluster: EtcdCluster, object: KubernetesObject): boolean {
   return object.metadata?.labels?.[labelKeys.clusterUid] === cluster.metadata.uid;
 }
@@ -191,7 +198,10 @@ export const operatorLabels = { 'etcd-ts.dev/operator': 'true' };
  */
 export const backupLabel = 'etcd-ts.dev/backup-of';
 
-/** The objects of one namespace that carry the cluster's label, this cluster's or not. */
+/**
+ * The objects of one namespace that carry the cluster's label, even if they are an earlier
+ * cluster's.
+ */
 export type LabelledObjects = {
   readonly statefulSets: readonly V1StatefulSet[];
   readonly pods: readonly V1Pod[];

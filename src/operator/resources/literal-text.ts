@@ -1,14 +1,15 @@
 import type { V1EnvVar } from '@kubernetes/client-node';
 
 /**
- * Kubelet replaces `$(NAME)` in a container's arguments and variables with the value of that
- * variable, which may come from a Secret. It reads `$$` as one `$`, so this text arrives unchanged.
+ * Escapes a text for a container's arguments and variables. Kubelet replaces `$(NAME)` there with
+ * the value of that variable, which may come from a Secret. It reads `$$` as one `$`, so the
+ * escaped text arrives unchanged.
  */
 export function literal(text: string): string {
   return text.replace(/\$(?=[$(])/g, () => '$$');
 }
 
-/** What the process gets of a text from `literal`. */
+/** Undoes `literal`, as kubelet does. */
 export function expanded(text: string): string {
   return text.replaceAll('$$', () => '$');
 }

@@ -110,7 +110,8 @@ function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {
     ...serverEnvironment(plan),
     ...password.env,
   ];
-  // A takeover's option may continue one of these lists, with the name of the old members.
+  // A takeover's option may extend one of these flags' lists with the old members' name, and then
+  // replaces the flag.
   const isContinued = (flag: string) => plan.etcdOptions.some((one) => one.startsWith(`${flag},`));
   const more = [
     ...quotaFlags(plan.quotaBytes),
@@ -146,7 +147,10 @@ function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {
   };
 }
 
-/** A limit without a request is also the request, and may be lower than the default. */
+/**
+ * A resource with a limit gets no default request. Kubernetes uses the limit as the request, and
+ * the limit may be lower than the default.
+ */
 function resourcesOf({ podTemplate, defaultRequests = {} }: MemberPlan) {
   const { resources } = podTemplate.spec;
   const named = { ...resources?.limits, ...resources?.requests };
@@ -186,9 +190,10 @@ function dataVolume(plan: MemberPlan): V1Volume {
 }
 
 /**
- * The scheduler ignores every spread constraint on a node that lacks the label of one, as nodes
- * without a zone do. An anti-affinity works there too. With these weights, sharing a node is worse
- * than being the third member in a zone, and better than being the fourth.
+ * The default anti-affinity. The scheduler ignores all spread constraints on a node that lacks the
+ * label of any of them, such as a node without a zone. An anti-affinity works there too. With these
+ * weights, sharing a node is worse than being the third member in a zone, and better than being the
+ * fourth.
  */
 function affinityOf(cluster: EtcdCluster, plan: MemberPlan): V1Affinity | undefined {
   const { affinity, topologySpreadConstraints } = plan.podTemplate.spec;
@@ -205,8 +210,8 @@ function affinityOf(cluster: EtcdCluster, plan: MemberPlan): V1Affinity | undefi
 }
 
 /**
- * Selects the pods that a member keeps away from. A successor leaves its predecessor out: if every
- * node has a member, any other choice would give one node two voters.
+ * Selects the pods that a member keeps away from. A successor does not avoid its predecessor: if
+ * every node has a member, any other node would end up with two voters.
  */
 function stayingMembers(cluster: EtcdCluster, { predecessor }: MemberPlan): V1LabelSelector {
   const matchLabels = clusterSelector(cluster);
@@ -249,7 +254,8 @@ const startupProbe: V1Probe = {
 
 const readinessProbe: V1Probe = {
   httpGet: { path: '/readyz', port: 'metrics' },
-  // Two failures take a member that is cut off out within 3 s, and outlast an ordinary election.
+  // With these values, a member that is cut off is unready within 3 s, but an ordinary election
+  // does not make it unready.
   periodSeconds: 1,
   timeoutSeconds: 2,
   failureThreshold: 2,
@@ -263,7 +269,10 @@ const livenessProbe: V1Probe = {
   failureThreshold: 6,
 };
 
-/** These are variables and not flags, because an image ignores those that it does not know. */
+/**
+ * These are variables and not flags, because an older image ignores variables that it does not
+ * know.
+ */
 function serverEnvironment({ fastFailover }: MemberPlan): readonly V1EnvVar[] {
   return [
     { name: 'ETCDTS_FAST_FAILOVER', value: String(fastFailover ?? true) },

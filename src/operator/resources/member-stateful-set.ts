@@ -83,15 +83,17 @@ export function commandHash(container: V1Container | undefined): string {
 }
 
 /**
- * Patches a StatefulSet so that only the next full apply restarts its pod (the OnDelete strategy),
- * and a founder's so that it joins instead of bootstrapping. Empty if both hold. All other fields
- * stay, including those that an earlier release rendered differently.
+ * Patches a StatefulSet to the OnDelete strategy, so that only the next full apply restarts its
+ * pod. A founder's StatefulSet is also patched so that it joins instead of bootstrapping. The patch
+ * is empty if both are already so. All other fields stay, including those that an earlier release
+ * rendered differently.
  */
 export function steadyStatePatch({ metadata, spec }: V1StatefulSet): readonly object[] {
   const key = annotationKeys.initialClusterState;
   const hold = [
     { op: 'test', path: '/metadata/uid', value: metadata?.uid },
-    // A precondition: after a later restart's write, this patch would keep the old pod running.
+    // The version is a precondition. If this patch arrived after a later restart's write, it would
+    // keep the old pod running.
     { op: 'replace', path: '/metadata/resourceVersion', value: metadata?.resourceVersion },
     { op: 'replace', path: '/spec/updateStrategy', value: { type: 'OnDelete' } },
   ];

@@ -1,6 +1,9 @@
 /** Caches results across passes. Only for pure functions whose results are never mutated. */
 
-/** The keys that one function keeps: a template or a few certificates for each of 1,000 clusters. */
+/**
+ * The total length of one function's keys: a template or a few certificates for each of 1,000
+ * clusters.
+ */
 const KEY_CHARS_MAX = 4 * 1024 * 1024;
 
 /** `keyOf` must differ for arguments that give different results. A full cache is cleared. */

@@ -28,12 +28,12 @@ export function podName(member: string): string {
   return `${member}-0`;
 }
 
-/** The name a volume claim template of the same StatefulSet would have given it. */
+/** The name that a volumeClaimTemplate of the member's StatefulSet would have given the claim. */
 export function claimName(member: string): string {
   return `${dataVolumeName}-${member}-0`;
 }
 
-/** Finds an unused claim name; after a restore the old claims keep theirs. */
+/** Finds an unused claim name, because the old claims keep their names after a restore. */
 export function freeClaimName(member: string, taken: readonly string[]): string {
   let name = claimName(member);
   for (let at = 2; taken.includes(name); at += 1) name = `${claimName(member)}-${at}`;

@@ -8,8 +8,9 @@ import { containerSecurity } from '../api/kubernetes-types.ts';
 import type { PodAdditions } from '../api/pod-fields.ts';
 
 /**
- * Adds a manifest's parts to a pod and its container `main`; the operator's own win over those of
- * a name. Sidecars are init containers that keep running, so that a Job ends without them.
+ * Adds a manifest's variables, volumes and sidecars to a pod and to its container `main`. If a name
+ * is already used, the operator's own entry wins. Sidecars are init containers that keep running,
+ * so that they do not keep a Job from ending.
  */
 export function withAdditions(pod: V1PodSpec, main: string, added: PodAdditions = {}): V1PodSpec {
   const { serviceAccountName, env, volumeMounts, volumes, sidecars } = added;
@@ -41,7 +42,7 @@ function unused<T extends Named>(added: readonly T[] = [], own: readonly Named[]
   return added.filter(({ name }) => !own.some((one) => one.name === name));
 }
 
-/** Any unprivileged id; the image's user. */
+/** The image's user. Any unprivileged id would do. */
 const userId = 65_532;
 
 /**

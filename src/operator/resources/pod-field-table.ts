@@ -4,9 +4,10 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 type PodSettings = EtcdCluster['spec']['podTemplate']['spec'];
 
 /**
- * - `copied`: `copiedSettings` passes it on as it is.
- * - `adapted`: code of its own merges it with defaults, or moves it to or from a container.
- * - `omitted`: backup pods have their own setting or none, and a takeover lists it as dropped.
+ * - `copied`: `copiedSettings` passes the field on as it is.
+ * - `adapted`: other code merges the field with defaults, or moves it to or from a container.
+ * - `omitted`: backup pods have their own setting or none, and a takeover lists the field as
+ *   dropped.
  */
 type Treatment = 'copied' | 'adapted' | 'omitted';
 
@@ -42,7 +43,10 @@ const podFields: Readonly<Record<keyof PodSettings, Row>> = {
   sidecars: membersOnly,
 };
 
-/** The fields of `spec` that a column copies. As in Kubernetes, an empty name is not set. */
+/**
+ * The fields of `spec` that are `copied` in this column. As in Kubernetes, an empty name counts as
+ * unset.
+ */
 export function copiedSettings(
   column: keyof Row,
   spec: Readonly<Record<string, unknown>>,

@@ -65,7 +65,7 @@ export const kubectlAdvice: Advice = {
     `kubectl label pvc -n ${namespace} ${name} ${labelKeys.retained}=true`,
   deleteVolumes: ({ metadata: { namespace } }, names) =>
     `kubectl delete pvc -n ${namespace} ${names.join(' ')}`,
-  // A copy has the pod's volume, image and user, but none of its labels or probes.
+  // The copy of the pod has its volume, image and user, but none of its labels or probes.
   shellOnVolume: ({ metadata: { namespace } }, member) => {
     const copy = `${member}-salvage`;
     const flags = `--copy-to=${copy} --same-node --container=${containerName} --profile=restricted`;

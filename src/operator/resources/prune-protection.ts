@@ -1,7 +1,7 @@
 /**
  * With label tracking, an Argo CD Application claims every object without an owner whose label
- * app.kubernetes.io/instance has its name. Claims and passwords are such objects. The options keep
- * it from deleting them, and from staying OutOfSync because Git lacks them.
+ * app.kubernetes.io/instance has its name. Claims and passwords are such objects. These options
+ * keep Argo CD from deleting them, and from staying OutOfSync because Git lacks them.
  */
 const argoOptions = {
   'argocd.argoproj.io/sync-options': ['Prune=false', 'Delete=false'],

@@ -12,8 +12,9 @@ export function quotaConfigMapName({ metadata }: EtcdCluster): string {
 }
 
 /**
- * Every member's pod has these, also without quotas, so that the first quota needs no restart. The
- * volume is empty while the ConfigMap is missing, and a missing file means no quotas.
+ * Every member's pod has the variable, the mount and the volume even without quotas, so that the
+ * first quota needs no restart. The volume is empty while the ConfigMap is missing, and a missing
+ * file means no quotas.
  */
 export const quotaFileEnv = { name: quotaFileVariable, value: `${mountPath}/${quotaFileName}` };
 export const quotaFileMount = { name, mountPath, readOnly: true };

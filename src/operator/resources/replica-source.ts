@@ -6,7 +6,7 @@ import { type DestinationAccess, noDestination } from './destination-access.ts';
 
 const [tlsVolume, passwordVolume] = ['source-tls', 'source-password'];
 
-/** The path names the Secret, so that an error about a file does too. */
+/** The path has the Secret's name, so that an error about a file names the Secret too. */
 function folderOf(secretName: string, volume: string): string {
   return `/etc/etcd-ts/${volume}/secret/${secretName}`;
 }
@@ -20,7 +20,7 @@ export function sourceFlags(source: ReplicaSource): readonly string[] {
     : source.rootPasswordFile;
   return [
     `--endpoints=${endpoints.join()}`,
-    // etcdctl's two seconds are little for a login in another region.
+    // etcdctl's default of two seconds is too short for a login in another region.
     '--dial-timeout=10s',
     ...(folder === undefined ? [] : [`--tls-dir=${folder}`]),
     ...(file === undefined ? [] : [`--user=${user}`, `--password-file=${file}`]),
@@ -28,8 +28,8 @@ export function sourceFlags(source: ReplicaSource): readonly string[] {
 }
 
 /**
- * The Secrets are files, which kubelet renews. They are optional, so that the process names one
- * that is missing.
+ * The Secrets are mounted as files, which kubelet renews. They are optional, so that the process
+ * starts and can report a missing Secret.
  */
 export function sourceAccess(source: ReplicaSource): DestinationAccess {
   const { clientSecretRef: tls, rootPasswordSecretRef: login } = source;
@@ -53,7 +53,10 @@ export function sourceAccess(source: ReplicaSource): DestinationAccess {
   };
 }
 
-/** The members' quota may grow with their volumes, and they raise NOSPACE by themselves. */
+/**
+ * The seed has no quota, because the members' quota may grow with their volumes, and they raise
+ * NOSPACE by themselves.
+ */
 export function seedFlags({ source, replaces, isOpen }: SeedPlace): readonly string[] {
   return [
     ...sourceFlags(source),

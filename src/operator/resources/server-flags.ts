@@ -53,7 +53,10 @@ function listenUrls(url: string, stage: TlsStage = 'plain'): string {
   return urls.map((spell) => spell(url)).join(',');
 }
 
-/** A member lists to each client the URL with that client's scheme. */
+/**
+ * At the stage `both` a member advertises both schemes, and shows each client the URL with that
+ * client's scheme.
+ */
 function advertisedUrls(url: string, stage: TlsStage | undefined): string {
   return stage === 'both' ? listenUrls(url, stage) : url;
 }

@@ -35,8 +35,8 @@ export function tlsFlags(
     return [
       ...pair,
       ...(asks ? ca : []),
-      // The CA may sign for others too, so the name proves membership. The address cannot, because
-      // a new pod's address is not yet in DNS.
+      // The CA may sign for other workloads too, so the certificate's name must prove membership.
+      // The peer's address cannot, because a new pod's address is not in DNS yet.
       ...(port === 'peer'
         ? [
             `--peer-cert-allowed-hostname=${anyMemberHost(cluster)}`,
@@ -68,8 +68,9 @@ export function tlsMounts(tls: MemberTls | undefined): V1VolumeMount[] {
 }
 
 /**
- * Lets `kubectl exec POD -- etcd-ts ctl …` reach the member without flags. Its protocol and its
- * certificate change with the member's, so it must not count as a client that a change waits for.
+ * Lets `kubectl exec POD -- etcd-ts ctl …` reach the member without flags. That command's protocol
+ * and certificate change with the member's, so it has the operator's user agent and does not count
+ * as a client that a TLS change must wait for.
  */
 export function clientEnvironment(tls: MemberTls | undefined): V1EnvVar[] {
   const userAgent = { name: userAgentVariable, value: ownUserAgent };

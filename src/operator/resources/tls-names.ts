@@ -24,7 +24,7 @@ export function caSecretName({ metadata }: EtcdCluster, port: TlsPort): string {
   return `${metadata.name}-${port}-ca`;
 }
 
-/** The Secret that cert-manager writes; the operator copies it to the mounted one. */
+/** The Secret that cert-manager writes. The operator copies it to the Secret that pods mount. */
 export function issuedSecretName(mounted: string): string {
   return `${mounted}-issued`;
 }

@@ -32,7 +32,7 @@ export type ObservedVolume = {
    * other volumes.
    */
   readonly added?: string;
-  /** Whether a claim is marked as that of a member with the default peer TLS; absent for others. */
+  /** Whether a claim records that its member has peer TLS; absent for other volumes. */
   readonly hasPeerTls?: boolean | undefined;
   /** A claim's record of base/reports/protections.ts, '' for none; absent for other volumes. */
   readonly protections?: string | undefined;
