@@ -6,8 +6,8 @@ import { act, proceed, waitFor } from '../../core/step.ts';
 
 /**
  * Replaces a claim that never got a volume once the manifest names another storage class or
- * VolumeAttributesClass. Neither can change on such a claim, and it holds no data. Its workload
- * goes first, because it records the claim's identity.
+ * VolumeAttributesClass. Neither can change on such a claim, and it holds no data. The member's
+ * workload is deleted first, because it records the claim's UID.
  */
 export const recreateUnprovisioned = phaseRequester(
   { kind: 'Repair', cause: 'StorageClass', rank: 'Bootstrap', phase: 'Stopping' },
@@ -21,7 +21,7 @@ export const recreateUnprovisioned = phaseRequester(
         ({ volume }) =>
           volume?.awaits !== undefined &&
           (volume.awaits.className !== storageClassName ||
-            // A claim without such a class gets one after it is bound.
+            // A claim without a VolumeAttributesClass can still get a class after it is bound.
             ![undefined, volumeAttributesClassName].includes(volume.awaits.attributesClassName)),
       );
     if (member?.volume === undefined) return proceed;

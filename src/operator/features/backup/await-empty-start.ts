@@ -1,6 +1,7 @@
 /**
  * A manifest that is applied again after its volumes are gone would start an empty cluster, and
- * applications would take that for the truth. Beside a backup of its name, a person chooses first.
+ * applications would trust that empty state. So if a backup of a cluster of this name exists, the
+ * bootstrap waits until a person chooses.
  */
 import { startEmptyAlways, startEmptyAnnotation } from '../../api/cluster/restore.ts';
 import { withRemedies } from '../../api/conditions.ts';
@@ -44,7 +45,9 @@ export const awaitEmptyStart = phaseRequester(
   },
 );
 
-/** A standby has a source too. A cluster in memory is meant to begin empty. */
+/**
+ * A replica has a source too, and so is not empty. An in-memory cluster is meant to begin empty.
+ */
 function wouldStartEmpty({ cluster, observed, state }: PlanInput): boolean {
   const { workloads, volumes, keptVolumes } = observed;
   const hasBegun = state.hasFormed || workloads.length + volumes.length + keptVolumes.length > 0;
@@ -52,7 +55,9 @@ function wouldStartEmpty({ cluster, observed, state }: PlanInput): boolean {
   return !hasBegun && !hasSource && !isInMemory(cluster);
 }
 
-/** A person who has passed over an earlier cluster's volumes has chosen an empty start already. */
+/**
+ * A person who has chosen to ignore an earlier cluster's volumes has already chosen an empty start.
+ */
 function isChosen({ cluster: { metadata } }: PlanInput): boolean {
   const { annotations, uid } = metadata;
   const choice = annotations[startEmptyAnnotation];

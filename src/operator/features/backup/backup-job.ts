@@ -46,7 +46,7 @@ export function backupJob(
   source: BackupSource,
   schedules: readonly EtcdBackupSchedule[] = [],
 ): V1Job {
-  // The UID lets a recreated Job find what the first one saved.
+  // The UID lets a recreated Job find what the first Job saved.
   const spec = jobSpec(withImpliedEncryption(backup, schedules), source, backup.metadata.uid);
   return { apiVersion: 'batch/v1', kind: 'Job', metadata: metadataFor(backup, source), spec };
 }
@@ -82,7 +82,10 @@ export function streamName({ metadata }: EtcdBackupSchedule): string {
 /** Restarts a stream after two minutes of errors, so that it reads renewed credentials. */
 const failedProbesMax = 12;
 
-/** Annotates a stream's pod with a hash of the public keys in its Secret, which it reads only once. */
+/**
+ * Annotates a stream's pod with a hash of the public keys in its Secret, because the pod reads them
+ * only at its start.
+ */
 export const recipientsAnnotation = 'etcd-ts.dev/recipients-hash';
 
 /** Runs `etcd-ts backup stream`. A Deployment replaces a lost pod even while no operator runs. */
@@ -170,7 +173,7 @@ function writerPod(
   const fromSecret = secretKeyRef ? [{ name: 'AGE_RECIPIENTS', valueFrom: { secretKeyRef } }] : [];
   const keys = [...recipients.map(literal), ...fromSecret.map(({ name }) => `$(${name})`)];
   const encrypting = keys.map((key) => `--encrypt-to=${key}`);
-  // A schedule must go on saving after its encryption is removed.
+  // The variable lets a schedule go on saving after its encryption is removed from the spec.
   const isPlain = encryption === undefined && mayLackKey !== true;
   const plain = isPlain ? [{ name: unencryptedVariable, value: 'true' }] : [];
   const { network, defaultClientTLS } = source.cluster.status ?? {};
@@ -198,9 +201,9 @@ function writerPod(
 }
 
 /**
- * Connects with the members' own certificate, which every member accepts from a client. Members are
- * listed beside the service, which has no endpoints without a quorum, when a backup of the last
- * member matters most.
+ * Connects with the members' own certificate, which every member accepts from a client. The members
+ * are listed as well as the Service. Without a quorum the Service has no endpoints, and a backup of
+ * the last member matters most then.
  */
 function accessTo({ cluster, password }: BackupSource) {
   const { client = '', members = [], secret } = ownEndpoints(cluster);

@@ -66,7 +66,7 @@ export function isOrphan({ metadata }: KubernetesObject): boolean {
   return metadata?.labels?.[backupLabel] !== undefined && !metadata.ownerReferences?.length;
 }
 
-/** An evicted pod stays listed beside its replacement. */
+/** Whether the pod may still run. An evicted pod stays listed beside its replacement. */
 export function isLive({ metadata, status }: V1Pod): boolean {
   const hasEnded = status?.phase === 'Failed' || status?.phase === 'Succeeded';
   return !hasEnded && metadata?.deletionTimestamp === undefined;
@@ -77,8 +77,8 @@ export function containerOf(pod: V1Pod | undefined): V1ContainerStatus | undefin
 }
 
 /**
- * Our container's exit code, if another keeps the pod and so its Job from ending. A service mesh
- * may inject its proxy as such an ordinary container.
+ * The backup container's exit code, if another container keeps the pod, and so its Job, from
+ * ending. A service mesh may inject its proxy as such an ordinary container.
  */
 export function exitCodeBehindSidecar(pod: V1Pod): number | undefined {
   const { phase, containerStatuses = [] } = pod.status ?? {};
@@ -86,7 +86,10 @@ export function exitCodeBehindSidecar(pod: V1Pod): number | undefined {
   return isHeld ? containerOf(pod)?.state?.terminated?.exitCode : undefined;
 }
 
-/** Why kubelet killed the work, with the pod's own limits, which a platform may have changed. */
+/**
+ * Why kubelet killed the container. The text has the pod's actual limits, which a platform may have
+ * changed.
+ */
 export function resourceKillReason(pod: V1Pod): string | undefined {
   const ended = containerOf(pod)?.state?.terminated;
   const { reason, message = '' } = pod.status ?? {};
@@ -145,8 +148,9 @@ export function backupPod(cluster: EtcdCluster, place: DestinationAccess, work: 
 }
 
 /**
- * By default a pod stays on a dead node for five minutes, and a cluster may compact its changes
- * sooner. These pods keep nothing on their node. The first toleration that matches a taint counts.
+ * By default a pod stays on a dead node for five minutes, and the cluster may compact the changes
+ * that the pod needs sooner. These pods keep nothing on their node, so they leave at once. The
+ * first toleration that matches a taint counts.
  */
 const leavingAtOnce = ['unreachable', 'not-ready'].map((state) => ({
   key: `node.kubernetes.io/${state}`,

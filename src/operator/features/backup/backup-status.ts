@@ -58,7 +58,7 @@ export function statusWithoutJob(
     : statusOf(backup, { phase: 'Pending', ...cause }, now);
 }
 
-/** Why a backup cannot log in to members that run; undefined if nothing is known against it. */
+/** Why a backup cannot log in to members that are running; undefined if no such reason is known. */
 export function loginBlockerOf({ status }: EtcdCluster): string | undefined {
   if (status?.phase !== 'QuorumLost') return undefined;
   const names = status.members.filter(({ state }) => state === 'Unready').map(({ name }) => name);
@@ -67,14 +67,17 @@ export function loginBlockerOf({ status }: EtcdCluster): string | undefined {
   return `${names.join(', ')} ${verbs} no login with a password without a quorum`;
 }
 
-/** Whether a backup has the settings that its schedule has now. An update adds `verify`. */
+/**
+ * Whether a backup has its schedule's present settings. `verify` is ignored, because the backup
+ * before an update adds it.
+ */
 export function hasSettingsOf(backup: EtcdBackup, { run }: EtcdBackupSchedule): boolean {
   return contentHash({ ...backup.run, verify: true }) === contentHash({ ...run, verify: true });
 }
 
 /**
- * Derives the status from the Job and its pods, oldest first. `refusal` is why it gets no pod, and
- * `noLogin` why the cluster would not answer it.
+ * Derives the status from the Job and its pods, which are sorted oldest first. `refusal` says why
+ * the Job gets no pod, and `noLogin` why the cluster would refuse its login.
  */
 export function backupStatus(
   backup: EtcdBackup,
@@ -130,7 +133,10 @@ function statusOf(
 
 type Failure = NonNullable<BackupReport['failure']> | { readonly at: 'container'; message: string };
 
-/** A condition has one line, whereas an error has one for each endpoint. */
+/**
+ * Joins the lines of an error, which has a line for each endpoint, into the one line of a
+ * condition.
+ */
 function explained(failure: Failure | undefined, noLogin: string | undefined): Failure | undefined {
   if (failure === undefined) return undefined;
   const said = failure.message
@@ -143,7 +149,7 @@ function explained(failure: Failure | undefined, noLogin: string | undefined): F
   };
 }
 
-/** An EtcdBackup cannot change, so only the next one gets corrected settings. */
+/** An EtcdBackup cannot be changed, so only the next backup can get corrected settings. */
 function resourcesAdvice({ run, schedule }: EtcdBackup): string {
   if (run.pod?.resources !== undefined) return '';
   const where = schedule
@@ -162,7 +168,10 @@ function completed(saved: ReportedBackup): BackupVerdict {
   return { phase: 'Completed', reason: verifiedAt ? 'Verified' : 'Saved', message };
 }
 
-/** The command succeeds only with a complete backup, verified if that was asked for. */
+/**
+ * Even without its report, a Job that succeeded has made a complete backup, and has verified it if
+ * that was asked for.
+ */
 function withoutReport({ run, status }: EtcdBackup): BackupVerdict {
   const message =
     status?.location === undefined
@@ -305,7 +314,7 @@ function reportOf(pod: V1Pod): { backup?: ReportedBackup; failure?: Failure } | 
   return { ...report, failure: { at: 'container', message: text } };
 }
 
-/** The end of a log. An unknown flag is named before the usage. */
+/** The last lines of a log. A usage text is skipped, because the error comes before it. */
 export function lastLines(log: string): string {
   const lines = log.trim().split('\n');
   const usage = lines.findLastIndex((line) => line.startsWith('Usage:'));

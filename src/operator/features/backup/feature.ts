@@ -21,12 +21,13 @@ const report: Reporter = (input) => {
   };
 };
 
-/** A cluster that was deleted with its volumes and applied again is Healthy, and has no data. */
+/** A cluster that was deleted with its volumes and applied again looks Healthy, but has no data. */
 function emptyStartWarning({ cluster, observed, settings }: StepInput) {
   if (observed.backups === undefined) return undefined;
   const earlier = predecessorCopies(observed.backups, cluster.status?.clusterID ?? '');
   if (earlier.length === 0) return undefined;
-  // Revisions are left to the command, which prints them: another cluster may still be writing.
+  // The text has no revisions, because another cluster may still be writing. The command prints
+  // them.
   const remedies = earlier.map(({ history: { clusterID, began }, flags }) => {
     const note = began === 'restored' ? ', which was itself restored' : '';
     const command = settings.advice.restore(cluster, flags);
@@ -113,7 +114,7 @@ export function backupReady(
 }
 
 function isFault({ type, status, reason }: ScheduleCondition): boolean {
-  // The backups are judged directly, so that any later good one counts.
+  // The backups are judged directly, so that any later good backup ends the fault.
   if (backupReasons.includes(reason)) return false;
   return (type === 'Ready' || type === 'Streaming') && status === 'False' && reason !== 'Suspended';
 }

@@ -14,7 +14,9 @@ type GiveUpRequest = {
   readonly deadlineSeconds: number;
 };
 
-/** Its pod holds on to a destination's claim, so it stays only until its output has been read. */
+/**
+ * The Job's pod holds a destination's claim, so the Job stays only long enough to read its output.
+ */
 const KEPT_SECONDS = 60;
 
 /** Runs `etcd-ts backup give-up` once, with the identity and the network access of a backup. */

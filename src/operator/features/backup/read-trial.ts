@@ -5,11 +5,11 @@ import { annotationKeys } from '../../resources/labels.ts';
 import { containerOf, resourceKillReason } from './backup-pod.ts';
 import { jobResultOf, podPendingReason } from './backup-status.ts';
 
-/** A Job without a pod after this time is refused one, even if no event says so. */
+/** A Job that has no pod after this time counts as refused, even if no event says so. */
 const PODLESS_MS = 20_000;
 /**
- * A Job uses up its retries in about this time if each attempt fails at once. Against a firewall
- * that drops packets each takes minutes, and the status does not wait for them all.
+ * A Job uses up its retries in about this time if each attempt fails at once. Behind a firewall
+ * that drops packets each attempt takes minutes, and the status does not wait for them all.
  */
 const RETRIES_MS = 240_000;
 

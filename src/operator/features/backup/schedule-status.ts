@@ -70,12 +70,15 @@ export function scheduleStatus(
 
 /** The reasons of the Ready condition that repeat one EtcdBackup's problem. */
 export const backupReasons: readonly string[] = ['BackupFailed', 'BackupPending'];
-/** Failures that say nothing against a schedule's settings. */
+/** Failures that do not point to a mistake in the schedule's settings. */
 const accidents = ['ClusterFailed', 'JobDeleted', 'ResultLost'];
-/** A claim or a Secret is missing, or perhaps only a node that an autoscaler will add. */
+/** A claim or a Secret is missing, or perhaps only a node, which an autoscaler will add. */
 const missingParts = ['Unschedulable', 'CreateContainerConfigError'];
 
-/** Says so if the newest backup with the present settings shows that they do not work. */
+/**
+ * Returns a False condition if the newest backup with the present settings shows that those
+ * settings do not work.
+ */
 function backupBlocker(
   schedule: EtcdBackupSchedule,
   backups: readonly EtcdBackup[],
@@ -102,7 +105,9 @@ function hasFailed({ status, reason }: ReadyCondition): boolean {
   return status === 'False' && !waitingReasons.includes(reason);
 }
 
-/** A stream that only starts or waits leaves its schedule Ready, and makes it Reconciling. */
+/**
+ * A stream that is only starting or waiting leaves its schedule Ready, but makes it Reconciling.
+ */
 function progressOf(ready: ReadyCondition, streaming: ReadyCondition | undefined) {
   const behind = [ready, streaming].find(
     (one) => one !== undefined && one.status !== 'True' && one.reason !== 'Suspended',
@@ -111,12 +116,13 @@ function progressOf(ready: ReadyCondition, streaming: ReadyCondition | undefined
   return kstatusConditions(kstatus, behind ?? ready).filter(({ type }) => type !== 'Ready');
 }
 
-/** The reasons for which a schedule or its stream stands still although nothing has failed. */
+/** The reasons for which a schedule or its stream does not run although nothing has failed. */
 const waitingReasons = ['Suspended', 'ClusterMissing', 'ClusterNotFormed', 'BackupPending'];
 
 /**
- * A start proves nothing: a stream that has failed stays failed until it keeps up, and so does one
- * that starts for longer than a snapshot may take. The status remembers this for the next operator.
+ * Starting does not show that a stream works. A stream that has failed stays failed until it keeps
+ * up again. A stream also fails if it is starting for longer than a snapshot may take. The status
+ * remembers this across restarts of the operator.
  */
 function lasting(
   { status, run }: EtcdBackupSchedule,

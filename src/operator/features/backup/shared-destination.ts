@@ -1,4 +1,4 @@
-/** Warns while a rebuild from a cluster's backups would not simply give that cluster's data. */
+/** Warns while restoring from a cluster's backups would not simply give that cluster's data. */
 import { type HistorySummary, nameCluster } from '../../../base/reports/history-summary.ts';
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import type { Warning } from '../../api/cluster/warnings.ts';
@@ -44,7 +44,7 @@ function warningAt(
   const all = historiesAt(schedule.run.destination, found);
   const ours = all.filter(({ clusterID }) => clusterID === cluster.status?.clusterID);
   const own = ours.find(({ isGivenUp }) => !isGivenUp) ?? ours[0];
-  // The figures of a single backup name no site.
+  // The report of a single backup has no site, and is not enough for these warnings.
   if (own?.site === undefined) return undefined;
   const which = found.schedules.length > 1 ? ['--schedule', schedule.metadata.name] : [];
   const giveUp = (action: string, ones: readonly HistorySummary[], ...more: readonly string[]) => {
@@ -83,7 +83,10 @@ function warningAt(
   return { reason: 'HistoryFork', message, remedies: remedies(rivals) };
 }
 
-/** The manifest that moved a tenant stays in Git, and does not lead to the tenant's own backups. */
+/**
+ * The manifest that moved a tenant stays in Git. Applying it again would restore from the source,
+ * and not from the tenant's own backups.
+ */
 function rebuildFromSource(
   input: StepInput,
   schedule: EtcdBackupSchedule,
@@ -102,7 +105,10 @@ function rebuildFromSource(
   return { reason: 'RebuildFromSource', message };
 }
 
-/** Whether the manifest restores the newest data of that destination, without naming whose. */
+/**
+ * Whether the manifest restores the newest data of that destination, without naming a cluster or a
+ * history.
+ */
 function rebuildsFrom({ cluster }: StepInput, { run }: EtcdBackupSchedule): boolean {
   const { place, name, point = {} } = cluster.spec.bootstrap?.restore ?? {};
   if (place === undefined || !('place' in place) || name !== undefined) return false;

@@ -34,7 +34,10 @@ type TrialOptions = Pick<
   'isFullSize' | 'podTemplate' | 'nodeName'
 >;
 
-/** Nothing sets this condition, so no Service sends the pod traffic and no budget counts on it. */
+/**
+ * Nothing sets this condition, so the pod is never ready. No Service sends it traffic, and no
+ * disruption budget counts on it.
+ */
 const readinessGates = [{ conditionType: 'etcd-ts.dev/never-ready' }];
 
 /**
@@ -112,9 +115,9 @@ export function sourcePod(
 }
 
 /**
- * Network policies and identity webhooks go by labels and annotations, so the pod has the founder's
- * and not a backup's. It lacks the member's name and the cluster's UID, by which the operator and
- * its selectors tell it from a member.
+ * Network policies and identity webhooks select by labels and annotations, so the pod gets the
+ * founder's instead of a backup's. It lacks the labels with the member's name and the cluster's
+ * UID. That is how the operator and its selectors tell it from a member.
  */
 function founderMetadata(
   cluster: EtcdCluster,
@@ -132,8 +135,9 @@ function founderMetadata(
 const sharedResources: readonly string[] = ['cpu', 'memory', 'ephemeral-storage'];
 
 /**
- * Names the resources that a member names, which a quota may require. Requests are zero at first,
- * because the running members may fill the nodes; a LimitRange may refuse that (try-restore.ts).
+ * The trial names the same resources as a member, because a quota may require them. The requests
+ * are zero at first, because the running members may fill the nodes. A LimitRange may refuse that
+ * (try-restore.ts).
  */
 function trialResources(
   { spec }: EtcdCluster['spec']['podTemplate'],

@@ -18,13 +18,13 @@ export type ConnectedClient = Pick<ClientAtRisk, 'user' | 'address'>;
 
 export type RiskInput = {
   readonly spec: EtcdCluster['spec'];
-  /** Not the spec's alone: authentication stays on when `spec.auth` is removed. */
+  /** The spec alone does not tell, because authentication stays on when `spec.auth` is removed. */
   readonly requiresAuth: boolean;
   readonly summaries: readonly ClientSummary[];
   readonly nowMs: number;
   /** The users that the operator creates, if etcd lacks them. */
   readonly declaredUsers?: readonly string[];
-  /** The IDs of the CAs that clients should have left by now. */
+  /** The IDs of the CAs whose certificates clients should have stopped using by now. */
   readonly oldAuthorities?: readonly string[];
   /** When each user's certificates were last revoked, in seconds. */
   readonly revocations?: ReadonlyMap<string, number>;
@@ -52,7 +52,10 @@ export function clientsAtRisk(input: RiskInput): readonly ClientAtRisk[] {
   return clientRisks.flatMap((reason) => byReason.get(reason)?.slice(0, share) ?? []);
 }
 
-/** The clients that lose access if `spec` is applied now. An expired one lasts until a restart. */
+/**
+ * The clients that lose access if `spec` is applied now. A client with an expired certificate keeps
+ * its connection until the members restart.
+ */
 export function cutOffBy(input: RiskInput, restartsMembers: boolean): readonly ClientAtRisk[] {
   return clientsAtRisk(input).filter(({ reason }) => {
     if (reason === 'Plaintext') return input.spec.tls?.client?.allowPlaintext !== true;
@@ -61,7 +64,7 @@ export function cutOffBy(input: RiskInput, restartsMembers: boolean): readonly C
   });
 }
 
-/** The first few, each once, although a client may be connected to every member. */
+/** The first few clients. Each is listed once, although it may be connected to every member. */
 export function connectedClients(summaries: readonly ClientSummary[]): readonly ConnectedClient[] {
   return distinct(groupsIn(summaries).flatMap(clientsIn)).slice(0, CLIENTS_LISTED_MAX);
 }
@@ -110,7 +113,7 @@ function certificateRisk(certificate: ClientCertificate, input: RiskInput): Risk
   if (oldAuthorities?.includes(certificate.authority)) return 'OldAuthority';
   if (nowMs > validToDate.getTime()) return 'CertificateExpired';
   const latestMs = issuedMs?.get(certificate.commonName);
-  // A restart would load the same one again. TLSReady reports a renewal that is overdue.
+  // A restart would load the same certificate again. TLSReady reports a renewal that is overdue.
   if (latestMs === validFromDate.getTime()) return undefined;
   if (nowMs >= overdueMs({ validFromDate, validToDate }, warningMsMax))
     return 'CertificateExpiring';
@@ -127,7 +130,9 @@ function entriesOf(group: ClientGroup, reason: Risk): ClientAtRisk[] {
     .map((client) => ({ reason, ...client, ...(expires && { expires }) }));
 }
 
-/** A client chooses its name, and a member may run any image, so neither's text is trusted. */
+/**
+ * A client chooses its own name, and a member may run any image, so their texts are not trusted.
+ */
 function clientsIn({ user, certificate, addresses }: ClientGroup): ConnectedClient[] {
   const name = (user || certificate?.commonName)?.slice(0, summaryBounds.nameLengthMax);
   return addresses.slice(0, summaryBounds.addressesMax).map((host) => {

@@ -32,7 +32,8 @@ function currentRisks(input: PlanInput): readonly ClientAtRisk[] {
   const { summaries } = reportedClients(input);
   if (summaries.every(({ groups }) => groups.length === 0)) return [];
   const rotation = certificatesOf(input)?.clientRotation;
-  // Before the Secrets have the new certificates, a restart would have to be repeated.
+  // Clients are not told to restart before the Secrets have the new certificates, or they would
+  // have to restart twice.
   const oldAuthorities = rotation && rotation.step !== 'clients' ? rotation.outgoing : [];
   const { cluster, nowMs } = input;
   const issuedMs = issueTimes(input);
@@ -49,7 +50,10 @@ function currentRisks(input: PlanInput): readonly ClientAtRisk[] {
   });
 }
 
-/** Where two Secrets have the same common name, the older certificate is still a current one. */
+/**
+ * If two Secrets have the same common name, the older certificate is still current, so its time
+ * counts.
+ */
 function issueTimes({ cluster, observed: { tls } }: PlanInput): ReadonlyMap<string, number> {
   const users = tls?.users?.wanted.map(({ secretName }) => secretName) ?? [];
   const times = [clientSecretName(cluster), ...users]
@@ -68,11 +72,14 @@ const nameAndTime = oncePer(({ raw }: X509Certificate): (readonly [string, numbe
   }
 });
 
-/** Only reports: no operation waits for it. Clients that are not at risk never change the status. */
+/**
+ * This feature only reports, and no operation waits for it. Clients that are not at risk never
+ * change the status.
+ */
 export const clients: Feature = {
   reports: [report],
-  // Clients come and go without waking a pass. An outdated certificate or address may stay for
-  // months, which must not cost a whole fleet its rest.
+  // Clients come and go without waking a pass, so the cluster is polled. An outdated certificate or
+  // http address is exempt: it may stay for months, and must not keep a whole fleet from resting.
   polls: (_, { clientsAtRisk = [] }) =>
     clientsAtRisk.some(({ reason }) => !/^(Certificate|PlaintextLogin)/.test(reason)),
 };

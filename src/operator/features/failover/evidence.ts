@@ -73,8 +73,8 @@ export function leaderSilenceMs(report: FailoverReport, nowMs: number): number {
 
 /**
  * Chooses the survivor with the most up-to-date log (raft paper section 5.4.1: last term, then last
- * index), since it could refuse its vote to any other. Ties go to an undamaged one, and then to
- * the lower member id, so that two operators would choose the same one.
+ * index), since it could refuse its vote to any other. Ties go to an undamaged member, and then to
+ * the lower member id, so that two operators would choose the same member.
  */
 export function chooseCandidate<T extends { readonly report: FailoverReport }>(
   survivors: readonly T[],

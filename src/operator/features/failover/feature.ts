@@ -7,7 +7,7 @@ import { FailoverIo } from './io/failover-io.ts';
 
 const report: Reporter = (input) => ({ status: { failover: failoverStatus(input) } });
 
-/** The runner keeps recent records only, so the count goes on from the status. */
+/** The runner keeps only recent records, so the count continues from the status. */
 function failoverStatus({ cluster, observed }: PlanInput): FailoverStatus | undefined {
   const before = cluster.status?.failover;
   const { failovers = [] } = observed;

@@ -36,13 +36,14 @@ declare module '../../core/action.ts' {
 const heartbeatMsDefault = 100;
 
 /**
- * A dead leader costs its followers an election timeout before they stand for election. When the
- * evidence is clear the operator asks the survivors to forget it and one of them to campaign, so
- * that writes go on after a round trip. It cannot break safety: the election is an ordinary one.
+ * When a leader dies, its followers wait for an election timeout before they stand for election. If
+ * the evidence is clear, the operator asks the survivors to forget the leader, and asks one of them
+ * to campaign. Writes then go on after one round trip. That cannot break safety, because the
+ * election is an ordinary raft election.
  *
- * It looks at streams, pods and the last known member list only, so the runner can run it by
- * itself the moment a stream breaks, without asking members that may not answer. Acts only when a
- * quorum of voters survives and still follows that leader in that term.
+ * This looks only at streams, pods and the last known member list. So it can run the moment a
+ * stream breaks, without asking members that may not answer. It acts only if a quorum of voters
+ * survives and still follows that leader in that term.
  */
 export function planFailover(input: StepInput): SubReconcilerOutcome {
   const { cluster, observed, nowMs, settings } = input;
@@ -61,7 +62,7 @@ export function planFailover(input: StepInput): SubReconcilerOutcome {
   const survivors = watched.filter(
     ({ report }) => report.memberId !== leaderId && report.term === term,
   );
-  // A survivor may have no leader after a partial attempt, but none may follow a different one.
+  // A survivor may have no leader after a partial attempt, but none may follow a different leader.
   if (survivors.some(({ report }) => report.leader !== leaderId && report.leader !== 0n)) {
     return proceed;
   }
@@ -138,7 +139,7 @@ function watchedVoters(
   });
 }
 
-/** The leader that members of the newest term follow, other than itself. */
+/** The leader of the newest term, as reported by one of its followers. */
 function suspectOf(watched: readonly Watched[]): Suspect | undefined {
   const term = Math.max(0, ...watched.map(({ report }) => report.term));
   const follower = watched.find(

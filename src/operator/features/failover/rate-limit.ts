@@ -23,7 +23,8 @@ export function failoverDelayMs(
   const last = same.at(-1);
   if (last !== undefined)
     return Math.max(0, failoverBounds.attemptIntervalMs - (nowMs - last.atMs));
-  // Attempts against one leader are one failover; only a new one counts against the window.
+  // All attempts against one leader are one failover. Only a new failover counts against the
+  // window.
   const recent = distinctFailovers(records).filter(
     ({ atMs }) => nowMs - atMs < failoverBounds.windowMs,
   );

@@ -3,13 +3,14 @@ import { quorumOf } from '../../core/state.ts';
 import type { StepInput } from '../../core/step.ts';
 import { heartbeatOf } from './forget-dead-leader.ts';
 
-/** This much silence takes it out of the Service. */
+/** A member that is silent for this long is taken out of the Service. */
 const silence = { msMin: 1_500, heartbeats: 5 };
 
 /**
- * Marks the pods of silent members as not ready, which a dead node's kubelet cannot do; Kubernetes
- * would send clients there for most of a minute. The operator must hear most of the members, or its
- * own link may be the broken one. A kubelet that is alive corrects a wrong mark by itself.
+ * Marks the pods of silent members as not ready. A dead node's kubelet cannot do that, so
+ * Kubernetes would send clients there for most of a minute. The operator must hear a majority of
+ * the members, or else its own network may be what is broken. A living kubelet corrects a wrong
+ * mark by itself.
  */
 export function planUnready({ cluster, observed, nowMs }: StepInput): readonly UnreadyAction[] {
   const limitMs = Math.max(

@@ -53,7 +53,7 @@ function hibernationReport(input: PlanInput, _: StepOutcome, soFar: EtcdClusterS
   const { cluster, state, nowMs } = input;
   const before = conditionIn(cluster.status, 'Hibernated');
   const type = 'Hibernated';
-  // The outage is meant, so the conditions give its cause and not its symptoms.
+  // The outage is intended, so the conditions give its cause and not its symptoms.
   const outage = (cause: Cause, degraded: BareCondition['status']): readonly BareCondition[] => [
     ...(hasQuorum(state) ? [] : [{ type: 'Available', status: 'False', ...cause } as const]),
     { type: 'Degraded', status: degraded, ...cause },
@@ -79,7 +79,7 @@ function hibernationReport(input: PlanInput, _: StepOutcome, soFar: EtcdClusterS
       action: 'To start them',
       command: input.settings.advice.patch(cluster, { hibernate: false }),
     };
-    // Stopped members look as if they needed a repair.
+    // Repairs are left out, because stopped members only look as if they needed one.
     const queue = (soFar.queuedOperations ?? [])
       .filter(({ kind }) => kind !== 'Repair')
       .map((operation) => ({ ...operation, message: 'waits until the cluster wakes' }));

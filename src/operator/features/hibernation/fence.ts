@@ -21,7 +21,7 @@ import {
 export type Fences = {
   /** The members that are stopped or may be stopped now. */
   readonly granted: readonly string[];
-  /** Why the other names have no effect. Each is considered again in every pass. */
+  /** Why the other names in `spec.fencedMembers` have no effect. Every pass checks them again. */
   readonly refusals: readonly string[];
 };
 
@@ -53,12 +53,12 @@ function refusalOf(
   if (member.volume?.state !== 'bound') return 'it has no volume that would outlast its pod';
   const { state } = input;
   const all = hasQuorum(state) ? voters(state).map(({ name }) => name) : lastKnownVoters(input);
-  // etcd allows one learner, so a stopped one would keep every other member from joining.
+  // etcd allows only one learner, so a stopped learner would keep any other member from joining.
   if (!all.includes(member.name)) return 'it is not a voter';
   const isOther = ({ name }: MemberState): boolean =>
     all.includes(name) && name !== member.name && !granted.includes(name);
-  // Without a quorum a running member may be needed for one. A stopped one, as after a hibernation,
-  // is not if enough others have their data.
+  // Without a quorum, a running member may be needed to regain it. A stopped member, as after a
+  // hibernation, is not needed if enough others have their data.
   const able = state.members.filter((one) =>
     hasQuorum(state) ? isHealthy(one) : !member.workload && one.volume && !isLost(one),
   );
@@ -67,7 +67,10 @@ function refusalOf(
     : 'the other members would have no quorum';
 }
 
-/** Without a list, only the status knows the learners, and the voters of which nothing is left. */
+/**
+ * Without a member list, only the status knows which members are learners, and which voters have no
+ * objects left.
+ */
 function lastKnownVoters({ cluster, state }: PlanInput): readonly string[] {
   const recorded = cluster.status?.members ?? [];
   const names = new Set([...state.members, ...recorded].map(({ name }) => name));
@@ -77,7 +80,7 @@ function lastKnownVoters({ cluster, state }: PlanInput): readonly string[] {
   return [...names];
 }
 
-/** The request stays while the member is stopped, and keeps every other operation off it. */
+/** The request stays while the member is stopped, so that no other operation touches the member. */
 export const fence = requester({}, (input) => {
   const { granted } = fencesOf(input);
   return input.state.members

@@ -20,7 +20,7 @@ function stopNext({ cluster, state, nowMs }: PlanInput): StepOutcome {
   // The leader steps down when it loses its quorum; its log is then the longest.
   const leader =
     state.leader?.name ?? cluster.status?.members.find(({ isLeader }) => isLeader)?.name;
-  // A stream does not follow the log's end while there is a leader.
+  // The log's end in a stream's report is stale while there is a leader, so the status counts too.
   const next = firstBy(running, ({ name, logEnd, report }) =>
     name === leader ? -Infinity : -Math.max(logEnd?.index ?? 0, report?.raftIndex ?? 0),
   );

@@ -4,7 +4,7 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { isFilling } from '../../core/alarms.ts';
 import type { PlanInput } from '../../core/step.ts';
 
-/** kube-apiserver compacts every five minutes, and a nightly job is late only after this long. */
+/** kube-apiserver compacts every five minutes, but a nightly job is late only after this long. */
 const compactionAgeMsMax = 26 * 3_600_000;
 
 /** Whether the members compact, by `spec.maintenance.compaction` or by their options. */
@@ -15,7 +15,7 @@ export function hasAutoCompaction({ spec }: EtcdCluster): boolean {
 const grows =
   'nothing compacts the history, so the store grows with every write until the quota stops all writes';
 
-/** Clients may compact too, so only the members can tell that nothing does. */
+/** Clients may compact too, so only the members' reports show that nothing compacts. */
 export function uncompactedWarning({ cluster, state, nowMs }: PlanInput): string | undefined {
   const warning = isReplica(cluster)
     ? `${grows}: compact the source`

@@ -15,7 +15,7 @@ import { windowWait } from './windows.ts';
 /**
  * Returns the members due for defragmentation, followers first. Finished members are recognised by
  * a time in the status, which is written before the work starts. An operator that dies in between
- * skips one member and never repeats one.
+ * skips one member and never repeats a member.
  */
 function dueMembers(input: PlanInput): readonly MemberState[] {
   const due = ownMembers(input.state).filter((member) => isDue(input, member));
@@ -37,7 +37,10 @@ function isDue({ cluster, nowMs }: StepInput, member: MemberState): boolean {
   return dueMs !== undefined && dueMs <= nowMs && lastMs < dueMs;
 }
 
-/** Whether the compaction after a NOSPACE alarm has left space to release. That needs no window. */
+/**
+ * Whether the compaction after a NOSPACE alarm has left space to release. That defragmentation
+ * needs no maintenance window.
+ */
 export function needsDefragAfterAlarm(
   cluster: EtcdCluster,
   { name, report }: MemberState,
@@ -111,11 +114,14 @@ export const defragment = requester({ order: 'Optional', needs: ['quorum', 'logi
   });
 });
 
-/** Planned work waits for the call's end, but not in a cluster that lacks a voter or takes no writes. */
+/**
+ * Holds other planned work back until the defragmentation ends, unless the cluster lacks a voter or
+ * takes no writes.
+ */
 function awaitEnd({ cluster, state }: PlanInput, name: string): readonly OperationRequest[] {
   const member = ownMembers(state).find((own) => own.name === name);
   if (member === undefined) return [];
-  // The call's own timeout comes first.
+  // This limit is long enough that the call's own timeout comes first.
   const limitMs = 2 * reconcileLimits.phaseMsMax;
   const request = {
     ...subject,

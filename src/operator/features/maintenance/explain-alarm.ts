@@ -24,7 +24,9 @@ import {
   memberOnFullVolume,
 } from './reclaim-space.ts';
 
-/** The operator gets this long to find a store that differs, before a person is asked to. */
+/**
+ * The operator has this long to find the store that differs, before it asks a person to find it.
+ */
 const comparisonMs = 60_000;
 
 const liveKeys = 'Live keys fill the store, so a compaction helps only after you have deleted some';
@@ -116,7 +118,10 @@ export function lookingAtKeys({ cluster, settings }: PlanInput): Suggestion {
   return { action: 'To see which keys take the space', command: settings.advice.top(cluster) };
 }
 
-/** The end of a scan wakes no pass, and the advice on the alarm waits for it. */
+/**
+ * Polls during a scan of the store: the advice on the alarm needs the result, and the end of a scan
+ * wakes no pass.
+ */
 export const awaitScan = subReconciler({ isUnreported: true }, (input) => {
   if (input.observed.storeContents?.kind !== 'scanning') return proceed;
   const cause = { reason: 'MakingRoom', message: 'scanning the store' } as const;

@@ -61,7 +61,7 @@ export const maintenance: Feature = {
   subReconcilers: [reclaimSpace, awaitScan],
   requests: [defragment, refuseWindows],
   reports: [report],
-  // No member reports what a later scan of its full store finds.
+  // A later scan of a full store causes no report, so the cluster is polled.
   polls: ({ observed }) => observed.storeContents !== undefined,
   io: maintenanceIo,
 };

@@ -26,5 +26,5 @@ export type ObservedStoreWork = {
 
 export type StoreContents =
   | { readonly kind: 'scanning' }
-  /** `liveShare` of the stored bytes would remain after a compaction. */
+  /** `liveShare` is the share of the stored bytes that would remain after a compaction. */
   | { readonly kind: 'scanned'; readonly liveShare: number };

@@ -52,13 +52,13 @@ export const reclaimSpace = subReconciler({ needs: ['quorum', 'login'] }, (input
   return compactIfAsked(input, { revision: commonRevision(state), time, why: 'the store is full' });
 });
 
-/** Compacts if the spec says `Remediate`, once watchers have had a while since `time`. */
+/** Compacts if the spec says `Remediate`, but gives watchers some time after `due.time` first. */
 export function compactIfAsked(
   input: PlanInput,
   due: { readonly revision: number; readonly time: string; readonly why: string },
 ): SubReconcilerOutcome {
   const { cluster, state, nowMs } = input;
-  // A replica compacts only where its source has.
+  // A replica compacts only at the revisions at which its source has compacted.
   if (cluster.spec.maintenance?.nospace !== 'Remediate' || isReplica(cluster)) return proceed;
   const { compactedRevision = 0, compactedTime } = cluster.status?.maintenance ?? {};
   const compactedMs = timeOf(compactedTime) ?? -Infinity;
@@ -74,7 +74,8 @@ export function compactIfAsked(
   const { isCompacting, isHeldBack } = input.observed.storeWork ?? {};
   if (isCompacting || isHeldBack?.compact) return proceed;
   const { revision, why } = due;
-  // A lower revision does not count as compacted: the cluster was restored from a backup.
+  // A revision below `compactedRevision` does not count as compacted, because the cluster was then
+  // restored from a backup.
   if (revision === compactedRevision || nowMs - compactedMs < reclaimPauseMs) return proceed;
   return act('MakingRoom', [
     { kind: 'compact', what: 'compacting', revision, via: membersToCall(state) },
@@ -92,7 +93,7 @@ export function isDisarmedByOperator({ cluster, state }: PlanInput): boolean {
 export function fullestStore({ members }: ClusterState) {
   const stores = members.flatMap(({ name, report, listed }) => {
     if (report === undefined || listed === undefined) return [];
-    // A negative quota means no limit, and gives a share below any other.
+    // A negative quota means no limit, and gives a negative share, which sorts last.
     return { name, usedShare: report.dbSizeInUse / (report.dbSizeQuota || defaultQuotaBytes) };
   });
   return stores.sort((a, b) => b.usedShare - a.usedShare)[0] ?? { name: '', usedShare: 0 };

@@ -8,10 +8,13 @@ import { oncePer } from '../../resources/memoize.ts';
 
 const neverOpens = 'a maintenance window, but none ever opens: correct spec.maintenance.windows';
 
-/** When planned work may begin: not after `nowMs` if it may now, and Infinity if it never may. */
+/**
+ * When planned work may begin: `nowMs` or earlier if a window is open, and Infinity if none will
+ * ever open.
+ */
 export function nextWindowMs({ cluster, nowMs }: Pick<StepInput, 'cluster' | 'nowMs'>): number {
   const { windows = [] } = cluster.spec.maintenance ?? {};
-  // The first start that has not ended yet is either past, and so open, or the next one.
+  // Each schedule gives its first window that has not ended. That window is either open or next.
   const starts = windows.flatMap(
     ({ schedule, duration, timeZone }) =>
       nextCronMs(schedule, Math.max(0, nowMs - toMs(duration)), timeZone) ?? [],
@@ -19,7 +22,10 @@ export function nextWindowMs({ cluster, nowMs }: Pick<StepInput, 'cluster' | 'no
   return windows.length === 0 ? nowMs : Math.min(...starts);
 }
 
-/** Names the window that planned work waits for; undefined if one is open, or the spec has none. */
+/**
+ * Names the window that planned work waits for; undefined if a window is open, or the spec has
+ * none.
+ */
 export const windowWait = oncePer((input: StepInput): string | undefined => {
   const startMs = nextWindowMs(input);
   if (startMs <= input.nowMs) return undefined;

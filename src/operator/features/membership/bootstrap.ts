@@ -29,9 +29,10 @@ import { missingBackup } from '../restore/named-backups.ts';
 import { rootPasswordFirst } from '../users/root-password-first.ts';
 
 /**
- * Starts the bootstrap over if too many Memory founders lose their data before the cluster forms,
- * through a drain or a new template. Their new pods stay gated, because their identities may have
- * voted, so no leader can be elected. Deleting the rest loses nothing more.
+ * Starts the bootstrap over if too many in-memory founders lose their data before the cluster
+ * forms, such as through a drain or a new template. Their new pods stay gated, because their
+ * identities may already have voted, so no leader can be elected. Deleting the other founders loses
+ * nothing more.
  */
 export const restartBootstrap = phaseRequester(
   { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Stopping' },
@@ -44,7 +45,8 @@ export const restartBootstrap = phaseRequester(
       if (rest.length === 0) return waitFor('Bootstrapping', 'the initial members are stopping');
       return act('Bootstrapping', rest);
     }
-    // A restore has stopped all members. It takes a name that no pod on a dead node holds.
+    // A restore has stopped all members. It does not wait for a pod on a dead node, but takes
+    // another name.
     const awaited = observed.pods.filter(
       (one) => state.lifecycle !== 'Restoring' || !isStuckTerminating(one, nowMs),
     );
@@ -160,13 +162,14 @@ function isUsable(volume: { readonly isRetained: boolean; readonly state: string
 }
 
 /**
- * Whether a Memory founder is running or about to. It may be forming the cluster, and a restart
- * would lose its data. A founder on a claim can always be restarted.
+ * Whether an in-memory founder is running or about to run. It may be forming the cluster, and a
+ * restart would lose its data. A founder on a claim can always be restarted.
  */
 function mayBeForming(input: PlanInput, member: MemberState): boolean {
   if (!isInMemory(input.cluster) || member.pod === undefined) return false;
   const { isGated, container } = member.pod;
-  // An update may have given up an earlier pod of this name, so a hang counts only if it lasts.
+  // An update may have marked an earlier pod of this name as failed, so a hang counts only if this
+  // pod has run for a while.
   const ranMs = container.state === 'running' ? input.nowMs - container.startedMs : 0;
   if (member.verdict.cause === 'Hang' && ranMs < reconcileLimits.downMsMin) return !isGated;
   return !isGated && !isStuck(member.pod) && !cannotStart(member);
@@ -208,14 +211,14 @@ function foundersOf(input: PlanInput): readonly string[] {
   // Volumes from an interrupted attempt are still empty and can be reused.
   const isOurs = (name: string): boolean =>
     !observed.takenNames.includes(name) &&
-    // The pod of an earlier cluster on a dead node holds its name.
+    // A pod of an earlier cluster that is stuck on a dead node still holds its name.
     !observed.pods.some((one) => one.memberName === name && isStuckTerminating(one, nowMs)) &&
     observed.volumes.every((volume) => volume.memberName !== name || isUsable(volume));
   if (bootstrapSource(cluster) === undefined) return freeNames(input, cluster.spec.size, isOurs);
   const free = freeNames(input, reconcileLimits.ordinalsMax, isOurs);
-  // A client that follows the member list knows only the old cluster's names.
+  // The old names come first, because a client that follows the member list knows only those.
   const known = cluster.status?.restoring?.voters?.filter((name) => free.includes(name)) ?? [];
-  // Only one member restores the backup, because two might pick different ones.
+  // Only one member restores the backup, because two members might pick different backups.
   return [...known, ...free].slice(0, 1);
 }
 
@@ -262,7 +265,8 @@ export const awaitRecordedClusterId = phaseRequester(
   { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Verifying' },
   { needs: ['formed'] },
   ({ cluster, state }) => {
-    // If no member answers, the settled workloads already record that the cluster has formed.
+    // If no member answers, the workloads' state `existing` already records that the cluster has
+    // formed.
     if (formedClusterId(cluster) !== '' || state.clusterId === undefined) return proceed;
     const message = 'the cluster has formed; its id is being recorded';
     return waitFor('Bootstrapping', message, reconcileLimits.recordWaitMs);
@@ -271,9 +275,9 @@ export const awaitRecordedClusterId = phaseRequester(
 
 /**
  * Switches the founders to joining once the cluster has formed. Otherwise a founder with an emptied
- * disk would found it again under its old identity, and its vote could undo acknowledged writes.
- * This restarts nothing. It also settles founders left by an interrupted operator or by the first
- * release.
+ * disk would bootstrap the cluster again under its old identity, and its vote could undo
+ * acknowledged writes. This restarts nothing. It also switches the founders left by an interrupted
+ * operator or by the first release.
  */
 export const switchFoundersToExisting = phaseRequester(
   { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Verifying' },

@@ -7,7 +7,8 @@ import { memberPodSelector } from './pod-selector.ts';
 /**
  * Evictions (a drain, an autoscaler) must leave a quorum of `voters`. Only ready pods count, and
  * learners are never ready, so the selector may be the whole cluster. With `all`, no running member
- * is evicted: Kubernetes counts every StatefulSet, also a successor's and a removed member's.
+ * is evicted, because Kubernetes counts every StatefulSet, including those of a successor and of a
+ * removed member.
  */
 export function disruptionBudget(
   cluster: EtcdCluster,
@@ -20,7 +21,8 @@ export function disruptionBudget(
     metadata: childMetadata(cluster, cluster.metadata.name),
     spec: {
       minAvailable,
-      // Kubernetes never calls a budget of zero healthy, and would keep an unready pod for ever.
+      // Kubernetes never considers a budget of zero healthy, and so would never evict an unready
+      // pod.
       unhealthyPodEvictionPolicy: minAvailable === 0 ? 'AlwaysAllow' : 'IfHealthyBudget',
       selector: { matchLabels: memberPodSelector(cluster) },
     },

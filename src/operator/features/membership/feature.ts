@@ -45,7 +45,7 @@ const report: Reporter = (input) => {
     status: {
       currentReplicas: present.length,
       readyReplicas: ready.length,
-      // A successor votes before its predecessor leaves.
+      // A successor votes before its predecessor leaves, so more members than `size` may be ready.
       ready: `${ready.length}/${Math.max(spec.size, ready.length)}`,
       memberCount: state.list?.length ?? status?.memberCount ?? 0,
       leaderID: state.leader?.listed?.id.toString(16) ?? '',
@@ -87,7 +87,8 @@ function recordedClusterId({ cluster, state }: PlanInput): string {
 function memberNotices({ state, cluster }: PlanInput): readonly Action[] {
   return state.members.flatMap((member): readonly Action[] => {
     const { name, pod, isRemoved } = member;
-    // A member that is given up has events of its own, and its volume may only be retained.
+    // A member that is lost or removed has its own events, and its pod may be stuck only because
+    // its volume is retained.
     if (pod?.isBeingDeleted !== false || !isStuck(pod) || isLost(member) || isRemoved) return [];
     const reason = unhealthyReason(member);
     const before = cluster.status?.members.find((one) => one.name === name)?.reason;
@@ -138,8 +139,8 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
 }
 
 /**
- * Members of which nothing is left stay in the status until a quorum gives a list. With users on,
- * this may be the only record that they vote.
+ * A member that has no objects left stays in the status until a quorum gives a member list. With
+ * authentication on, the status may be the only record that it is a voter.
  */
 function vanishedMembers({ cluster, state }: PlanInput, now: string): readonly MemberStatus[] {
   if (state.list !== undefined || formedClusterId(cluster) === '') return [];
@@ -168,7 +169,8 @@ function memberPhase(member: MemberState): MemberPhase {
   if (isLost(member)) return 'Replacing';
   if (pod === undefined || pod.container.state === 'waiting') return 'Pending';
   if (isHealthy(member)) return isLearner ? 'Learner' : 'Ready';
-  // Without a quorum no list is confirmed, and a dead member is known only from the survivors' own.
+  // Without a quorum no list is confirmed, and only the survivors' own lists show that a dead
+  // member has ever started.
   return report === undefined && ((listed ?? member.entry)?.name ?? '') === ''
     ? 'Joining'
     : 'Unhealthy';
@@ -193,7 +195,10 @@ function identityStatus({ tls }: ClusterState, { identity, listed }: MemberState
   return { peerURL: isSecured ? securedUrl(peerUrl) : peerUrl, clientURL, workload };
 }
 
-/** `Disk`, and `Data` for a finding, are for people only: the operator treats the member as unready. */
+/**
+ * The cause `Disk`, and `Data` for a damaged store, only inform people. The operator treats such a
+ * member as unready.
+ */
 function causeOf(member: MemberState): Pick<MemberStatus, 'cause'> {
   const { verdict, outage, report } = member;
   if (isOnlyDamaged(member)) return { cause: 'Data' };

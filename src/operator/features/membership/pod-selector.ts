@@ -4,8 +4,9 @@ import { clusterSelector, labelKeys } from '../../resources/labels.ts';
 
 /**
  * Selects the members' pods for Services and the disruption budget. The UID leaves out a trial
- * restore, which has the cluster's label too. It is added only then, because pods that a tool like
- * Velero has brought back carry an earlier UID until they are adopted.
+ * restore, which has the cluster's label too. The UID is added only while a trial may exist,
+ * because pods that a tool like Velero has brought back carry an earlier UID until they are
+ * adopted.
  */
 export function memberPodSelector(cluster: EtcdCluster): Record<string, string> {
   const mayHaveTrial = isRemote(requestedRestore(cluster));

@@ -22,11 +22,12 @@ import {
 } from '../../core/step.ts';
 import { retention } from '../storage/retention.ts';
 
-/** Keeps a workload for every member, and none for a removed one. */
+/** Keeps a workload for every member, and deletes the workload of a removed member. */
 
 /**
- * Recreates a deleted workload; a learner gets its own as it joins. Without a quorum every member
- * with a volume gets one, because the quorum may depend on it. Its peers refuse a removed member.
+ * Recreates a deleted workload. A learner is skipped, because it gets its workload as it joins.
+ * Without a quorum, every member with a volume gets a workload, because the quorum may depend on
+ * it. That is safe even for a removed member, which its peers refuse.
  */
 export const recreateWorkloads = requester({}, (input) =>
   keptMembers(input.state)
@@ -86,7 +87,8 @@ function planCleanup({ cluster, state, nowMs }: PlanInput): StepOutcome {
     // `whenScaled` even if the cluster is deleted while the pod is still stopping.
     if (isLeft && volume.isOwned !== undefined) return release(cluster, volume, damage);
     if (workload !== undefined) return waitFor('RemovingMember', `${name} is being deleted`);
-    // Memory: the volume is the pod itself and goes with it. A dead node never confirms the end.
+    // An in-memory volume ends with its pod, so wait for the pod, unless it is stuck on a dead
+    // node.
     if (volume && pod && !isStuckTerminating(pod, nowMs))
       return waitFor('RemovingMember', `the process of ${name} is stopping`);
     if (isLeft) return release(cluster, volume, damage);
@@ -95,12 +97,14 @@ function planCleanup({ cluster, state, nowMs }: PlanInput): StepOutcome {
 }
 
 /**
- * Only a member that the operator has removed itself is known to have held this cluster's data. Any
- * other may be missing from the list because the cluster has gone back to older data.
+ * Deletes or retains a removed member's volume. Only a member that the operator has removed itself
+ * is known to have held nothing but this cluster's data. Any other member may be missing from the
+ * list because the cluster has gone back to older data.
  */
 function release(cluster: EtcdCluster, volume: ObservedVolume, damage?: string): StepOutcome {
   const { spec, status } = cluster;
-  // A finding may be a bug of ours, and the store may have records that the others lack later.
+  // A damaged store is kept: the finding may be our own bug, and the store may have records that
+  // the other members later turn out to lack.
   if (damage !== undefined && volume.state !== 'lost' && !isInMemory(cluster)) {
     const message = `the volume of ${volume.memberName} is kept until you delete it: ${damage}`;
     return act('RemovingMember', [

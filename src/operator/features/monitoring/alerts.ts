@@ -19,7 +19,9 @@ type Alert = {
 
 type Alerts = Partial<Record<AlertName, Alert>>;
 
-/** A hibernated cluster keeps only these, so that it stays quiet without an operator too. */
+/**
+ * A hibernated cluster keeps only these alerts, so that it stays quiet even without an operator.
+ */
 const whileHibernated: readonly AlertName[] = [
   'EtcdDataLossPossible',
   'EtcdOperationStalled',
@@ -64,17 +66,20 @@ export function alertRules(cluster: EtcdCluster, spec: MonitoringSpec) {
   return { groups: [{ name: `etcd/${namespace}/${name}`, rules }] };
 }
 
-/** These rest on the members' own metrics, because an outage may take the operator with it. */
+/**
+ * These alerts use the members' own metrics, because the operator may be down in the same outage.
+ */
 function quorumAlerts(
   { member, operator, condition, healthyVoters }: Series,
   { spec, status }: EtcdCluster,
 ) {
   const leading = `${member('etcd_server_is_leader')} == 1`;
-  // Without a leader's list of the voters, the size stands in.
+  // The leader lists the voters. Without a leader, the size in the spec is used.
   const listed = `count by (instance) (${member('etcd_ts_voter')} and on (instance) ${leading})`;
   const quorum = `floor((max(${listed}) or vector(${spec.size})) / 2) + 1`;
   const short = `(${healthyVoters} < ${spec.size - (status?.fencedMembers?.length ?? 0)})`;
-  // Not bridged: the last word of an operator that died with the members must not hide the outage.
+  // This is not bridged (series.ts): the last value from an operator that died with the members
+  // must not hide the outage.
   const available = (matcher: string) =>
     `max(${operator(clusterMetricNames.condition, 'type="Available"', matcher)})`;
   const unseen = `${available('status="True"')} unless max(${member('up')} == 1)`;
@@ -213,7 +218,7 @@ function storeAlerts({ member, quota, used, p99 }: Series) {
   } satisfies Alerts;
 }
 
-/** A replacement may be over between two scrapes, so the alert lasts while the volume is kept. */
+/** A member may be replaced between two scrapes, so the alert lasts while its volume is kept. */
 function damageAlerts({ member, operator }: Series) {
   const known = `last_over_time(${operator(clusterMetricNames.damagedStore)}[5m])`;
   const own = `max by (member) (${member('etcd_ts_store_damaged')}) > 0`;
@@ -246,12 +251,12 @@ function prefixAlerts({ member, prefixShares }: Series) {
   } satisfies Alerts;
 }
 
-/** No metric has a volume's size, so this goes by the size that the manifest requests. */
+/** No metric has a volume's size, so this uses the size that the manifest requests. */
 function volumeAlerts({ quota, used }: Series, { spec }: EtcdCluster) {
   const size = spec.storageSpec.volumeSizeRequest;
   // A tmpfs of size 0 has no limit.
   const limit = Math.floor(bytesOf(size) / volumeBytesFor(1)) || 'Inf';
-  // The operator sets a quota above the default only where the actual volume holds it twice.
+  // The operator sets a quota above the default only if the actual volume can hold the store twice.
   const isLarger = hasOwnQuota(spec.etcdOptions) ? '' : ` unless ${quota} > ${defaultQuotaBytes}`;
   return {
     EtcdStoreOutgrowsVolume: {
@@ -320,7 +325,7 @@ function operatorAlerts({ condition, anyCondition }: Series) {
       says: 'has not reached its spec for an hour',
     },
     EtcdOperatorAbsent: {
-      // Only the replica with the lease reports on clusters.
+      // Only the operator pod with the lease reports on clusters.
       expr: `absent(${anyCondition})`,
       for: '5m',
       severity: 'warning',

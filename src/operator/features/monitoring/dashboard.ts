@@ -7,7 +7,10 @@ import { isOrWasReplica, lagSecondsMax, replicaSeriesOf } from './replica.ts';
 import { clusterMetricNames, type Series, seriesOf } from './series.ts';
 import { memberStatusQuery, roleQuery, writeStatusQuery } from './status-queries.ts';
 
-/** The queries are keyed by their legend. A tile with the unit `name` shows that, not a value. */
+/**
+ * The queries are keyed by their legend. A tile with the unit `name` shows the legend instead of a
+ * value.
+ */
 type Panel = readonly [
   title: string,
   unit: string,
@@ -232,7 +235,7 @@ function serviceCharts(series: Series): readonly Panel[] {
   ];
 }
 
-/** A chart with a thousand lines shows nothing, so each has the highest twenty. */
+/** A chart with a thousand lines shows nothing, so each chart has only the highest twenty. */
 function prefixCharts(series: Series): readonly Panel[] {
   const history = series.member('etcd_ts_prefix_history_bytes');
   const refusals = queriesOf(series).rate('etcd_ts_prefix_refusals_total');

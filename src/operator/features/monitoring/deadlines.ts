@@ -6,7 +6,7 @@ import { tlsSecret } from '../../resources/certificate-text.ts';
 import { mountedSecrets, securedPorts } from '../tls/secret-names.ts';
 import { overdueMs } from '../tls/validate-secret.ts';
 
-/** An alert that comes earlier than this before an expiry is not urgent. */
+/** A certificate counts as overdue no earlier than this before it expires. */
 const overdueMsMax = toMs('14d');
 /** Keeps any backupMaxAge within the years that a status can hold. */
 const backupAgeMsMax = toMs('100y');
@@ -19,7 +19,7 @@ export function deadlinesOf(input: StepInput, soFar: EtcdClusterStatus) {
   });
 }
 
-/** Only a schedule promises backups. A suspended one counts, because it may be forgotten. */
+/** Only a schedule promises backups. A suspended schedule counts, because it may be forgotten. */
 function backupDueTime(
   { cluster, observed }: StepInput,
   soFar: EtcdClusterStatus,
@@ -37,7 +37,7 @@ function firstOverdue({ cluster, observed }: StepInput) {
   const all = securedPorts(cluster).flatMap(([port, { renewBeforeMs }]) =>
     mountedSecrets(cluster, port).flatMap(({ name: secret }) => {
       const { own } = tlsSecret(observed.tls?.secrets ?? [], secret);
-      // TLSReady reports one that is missing or unreadable.
+      // TLSReady reports a certificate that is missing or unreadable.
       if (own === undefined) return [];
       const overdueTime = isoSeconds(overdueMs(own, Math.min(renewBeforeMs / 2, overdueMsMax)));
       return [{ secret, expiryTime: isoSeconds(own.validToDate.getTime()), overdueTime }];

@@ -60,7 +60,7 @@ function verdictOf({ objects, problems }: ObservedMonitoring): BareCondition {
   return { type, status: 'False', reason: first.reason, message };
 }
 
-/** Only reports. It has no step, so that no trouble with monitoring can hold up a repair. */
+/** This feature has no step, so that trouble with monitoring can never hold up a repair. */
 export const monitoring: Feature = {
   reports: [report],
   polls: (_, status) => isUnmet(status, type),

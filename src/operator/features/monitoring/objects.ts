@@ -64,9 +64,9 @@ function child(
 }
 
 /**
- * Whether etcd's own alerts, which kube-prometheus-stack installs, select this cluster's jobs. They
- * take targets that differ only in `instance` and `pod` for one etcd cluster, and page unless most
- * of them are up.
+ * Whether etcd's own alerts, which kube-prometheus-stack installs, select this cluster's jobs.
+ * Those alerts treat targets that differ only in `instance` and `pod` as one etcd cluster, and fire
+ * unless most of the targets are up.
  */
 function matchesEtcdMixin({ metadata }: EtcdCluster): boolean {
   return `${metadata.namespace}/${metadata.name}`.includes('etcd');
@@ -82,7 +82,8 @@ function membersMonitor(cluster: EtcdCluster, { interval }: MonitoringSpec) {
     regex: containerName,
   };
   const member = { action: 'replace', targetLabel: 'member' };
-  // On `up`, the label would make each member a cluster. Metric relabelings leave `up` alone.
+  // If `up` had the label `member`, etcd's own alerts would treat each member as a cluster. Metric
+  // relabelings leave `up` alone.
   const labelling = matchesEtcdMixin(cluster)
     ? {
         relabelings: [onlyServer],
@@ -102,14 +103,16 @@ function operatorMonitor(
   operatorNamespace: string,
 ) {
   const { metadata } = cluster;
-  // A replica that is down would count as a lost quorum. EtcdOperatorAbsent covers the last one.
+  // etcd's own alerts would count an operator pod that is down as a lost quorum. EtcdOperatorAbsent
+  // fires if no operator pod is left.
   const onlyReady = {
     action: 'keep',
     sourceLabels: ['__meta_kubernetes_pod_ready'],
     regex: 'true',
   };
   const params = { cluster: [`${metadata.namespace}/${metadata.name}`] };
-  // A Prometheus may override honorLabels, and the target's namespace then replaces the series'.
+  // A Prometheus may override honorLabels, and the target's namespace then replaces that of the
+  // series.
   const relabelings = [
     { action: 'replace', targetLabel: 'namespace', replacement: metadata.namespace },
     ...(matchesEtcdMixin(cluster) ? [onlyReady] : []),

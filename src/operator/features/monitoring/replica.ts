@@ -11,7 +11,7 @@ export function isOrWasReplica({ spec, status }: EtcdCluster): boolean {
 
 /**
  * The PromQL about a replica that alerts and dashboard share. A member that is cut off keeps an old
- * record, so the member with the newest one decides.
+ * record, so the member with the newest record decides.
  */
 export function replicaSeriesOf({ member }: Series) {
   const role = `min(${member('etcd_ts_replica_active')})`;
@@ -21,7 +21,7 @@ export function replicaSeriesOf({ member }: Series) {
     active: `${role} == 1`,
     promoted,
     lagSeconds: untilPromoted(`min(${member('etcd_ts_replica_lag_seconds')})`),
-    // An old record has an old revision of the source, so its member seems to lack nothing.
+    // An old record has an old revision of the source, so its member would seem not to lag.
     lagRevisions: untilPromoted(
       `min(${member('etcd_ts_replica_lag_revisions')} and ` +
         `bottomk(1, ${member('etcd_ts_replica_lag_seconds')}))`,

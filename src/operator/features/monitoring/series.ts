@@ -24,12 +24,15 @@ export function seriesOf(cluster: EtcdCluster) {
     (own: string) =>
     (metric: string, ...more: readonly string[]) =>
       `${metric}{${[`namespace="${namespace}"`, own, ...more].join(',')}}`;
-  // The Prometheus operator names the job so. A second scrape of the same pods is not counted.
+  // The Prometheus operator gives the job this name. A second scrape of the same pods is not
+  // counted.
   const member = selector(`job="${namespace}/${membersMonitorName(cluster)}"`);
-  // These may come twice: the chart's ServiceMonitor has them too. So they are never summed.
+  // These series may come twice, because the chart's ServiceMonitor has them too. Never sum them.
   const operator = selector(`name="${name}"`);
   const anyCondition = operator(clusterMetricNames.condition);
-  /** The last value stands in while the lease changes hands, or every `for` would start again. */
+  /**
+   * Keeps the last value while the lease changes hands, or every alert's `for` would start again.
+   */
   const bridged = (series: string) =>
     `max(${series} or (last_over_time(${series}[10m]) unless on () ${anyCondition}))`;
   const following = `${member('etcd_server_has_leader')} == 1`;

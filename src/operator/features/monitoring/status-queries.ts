@@ -45,7 +45,8 @@ export function writeStatusQuery(series: Series, mayBeReplica: boolean): string 
 /** Each member that is down, has no leader or another outage, or has raised an alarm. */
 export function memberStatusQuery({ member, outages }: Series): string {
   const [id, hasLeader] = [member('etcd_server_id'), member('etcd_server_has_leader')];
-  // A member without a pod is no target. Its name is in its past, and the others list its ID.
+  // A member without a pod is not a scrape target. Its name comes from its past series, and the
+  // other members list its ID.
   const voters = `last_over_time(${id}[1d]) and on (server_id) ${member('etcd_ts_voter')}`;
   const known = `max by (member) ((${voters}) or ${member('up', 'member!=""')})`;
   const down = `${known} unless on (member) ${hasLeader}`;

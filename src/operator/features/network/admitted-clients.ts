@@ -1,4 +1,4 @@
-/** Says which clients the NetworkPolicies admit. It tells what is there, and not what is wanted. */
+/** Reports which clients the existing NetworkPolicies admit, whatever the spec asks for. */
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { describeAction, event } from '../../core/action.ts';
 import type { RefusedWrite } from '../../core/observed/admission.ts';
@@ -24,7 +24,10 @@ declare module '../../core/step.ts' {
 
 type Admitted = Pick<NonNullable<EtcdClusterStatus['network']>, 'admits' | 'message'>;
 
-/** The operator cannot see whether the plugin does. Flannel, for example, does not. */
+/**
+ * The operator cannot see whether the network plugin enforces policies. Flannel, for example, does
+ * not.
+ */
 const ifEnforced = ', if the network plugin enforces policies';
 const unread = "the operator cannot read all of the namespace's NetworkPolicies";
 
@@ -56,7 +59,10 @@ export const admittedClients: Reporter = (input) => {
   return { status: { network }, warnings, events: mayCutOff ? [...events, notice] : events };
 };
 
-/** Any other refused write stalls the cluster, and fails an update. */
+/**
+ * Takes a refusal of the default policy out of the refused writes, because any refused write there
+ * stalls the cluster and fails an update.
+ */
 export function withPolicyRefusal(input: StepInput): StepInput {
   const { cluster, observed } = input;
   if (!observed.refusedWrites?.length) return input;

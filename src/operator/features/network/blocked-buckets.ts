@@ -8,8 +8,8 @@ const reason = 'BucketPortBlocked';
 const defaultPorts = flows.flatMap(({ to, ports }) => (to === 'objectStorage' ? ports : []));
 
 /**
- * Warns if the default egress rule lacks the port of a bucket. The operator cannot open it: a
- * policy needs the port of the pod, and the URL may have that of a Service.
+ * Warns if the default egress rule lacks the port of a bucket. The operator cannot open that port
+ * by itself: a policy needs the port of the pod, and the URL may have that of a Service.
  */
 export const blockedBuckets: Reporter = ({ cluster, observed: { backups }, settings }) => {
   const { enabled, egress } = cluster.spec.networkPolicy ?? {};

@@ -1,8 +1,10 @@
 /**
- * A cluster that starts empty, and lets any client read and write, admits only its own namespace.
+ * The default NetworkPolicy: a cluster that starts empty, and lets any client read and write,
+ * admits only its own namespace.
  *
- * NetworkPolicies add up, so beside a foreign one this policy would widen it, and is not created.
- * If the foreign one comes later, this one stays: it may be all that connects the members.
+ * NetworkPolicies add up, so this policy would widen a foreign policy, and is not created if one
+ * exists. If the foreign policy comes later, this policy stays, because it may be all that connects
+ * the members.
  */
 import type { V1NetworkPolicy } from '@kubernetes/client-node';
 import { willRequireAuth } from '../../api/cluster/users.ts';
@@ -17,8 +19,9 @@ import { presentService } from './service.ts';
 import { hasStartedEmpty } from './started-empty.ts';
 
 /**
- * Whom the policy admits beside the operator. With `ownPods` foreign policies choose the clients.
- * `unknown` leaves the policy as it is, because those cannot be read.
+ * Whom the default policy admits beside the operator. With `ownPods` it admits only the cluster's
+ * own pods, and foreign policies choose the clients. `unknown` leaves the policy as it is, because
+ * the foreign policies cannot be read.
  */
 export type DefaultPolicy = 'none' | 'namespace' | 'ownPods' | 'unknown';
 
@@ -44,7 +47,9 @@ export function needsNoPolicy(
   return willRequireAuth(cluster) || asksForCertificates(spec) || isExposed(spec.service);
 }
 
-/** Whether what the manifest asks for has taken effect. */
+/**
+ * Whether the policy may be removed, because what the manifest asks for instead has taken effect.
+ */
 function mayOpen({ cluster, observed }: PlanInput, isAuthEnabled: boolean): boolean {
   const { spec } = cluster;
   const members = [...observed.workloads, ...observed.pods];
@@ -66,7 +71,7 @@ function isExposed(service: { readonly type?: string | undefined } | undefined):
   return (service?.type ?? 'ClusterIP') !== 'ClusterIP';
 }
 
-/** No cluster has a dot in its name. */
+/** No cluster has a dot in its name, so this cannot be the name of another cluster's policy. */
 export function defaultPolicyName({ metadata }: EtcdCluster): string {
   return `${metadata.name}.default`;
 }
@@ -76,8 +81,8 @@ export function presentDefault({ cluster, observed }: PlanInput): ObservedObject
 }
 
 /**
- * The ports of metrics and of sidecars stay open. A plugin that knows no ranges takes the first
- * port of each, so one begins with that of the metrics.
+ * The ports of metrics and of sidecars stay open. A plugin that does not support ranges uses the
+ * first port of each range, so one range begins at the metrics port.
  */
 const otherPorts = [
   { protocol: 'TCP', port: 1, endPort: ports.client - 1 },
@@ -95,7 +100,7 @@ export function defaultPolicy(
     const spec = { ...cluster.spec, networkPolicy: { enabled: true, clients: [], metrics: [] } };
     return { ...networkPolicy({ ...cluster, spec }, operatorNamespace), metadata };
   }
-  // The peer port gives the data away too.
+  // The peer port is closed too, because it also gives access to the data.
   const closed = {
     from: [{ podSelector: {} }, operatorPods(operatorNamespace)],
     ports: [ports.client, ports.peer].map((port) => ({ protocol: 'TCP', port })),

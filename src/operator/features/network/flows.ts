@@ -8,9 +8,9 @@ export type Endpoint =
   | 'members'
   /** The members and the trial, while a restore from a bucket is unfinished. */
   | 'restore'
-  /** The same, while the seed of a replica is unfinished. */
+  /** The members and the trial, while the seed of a replica is unfinished. */
   | 'seed'
-  /** Also a replica's follower. */
+  /** The pods of backups and streams, and a replica's follower. */
   | 'backups'
   | 'operator'
   | 'oldMembers'

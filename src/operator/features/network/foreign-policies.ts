@@ -6,7 +6,9 @@ import { memberName, podName, ports } from '../../resources/names.ts';
 import type { ForeignPolicy } from './observed.ts';
 import { allowedPeers, type Policies, restricts } from './policy-rules.ts';
 
-/** Those of the policies that restrict ingress to a member. Undefined if one was too large to keep. */
+/**
+ * The policies that restrict ingress to a member. Undefined if any policy was too large to cache.
+ */
 export function foreignPoliciesOf(
   cluster: EtcdCluster,
   policies: Policies,
@@ -31,7 +33,7 @@ export function foreignPoliciesOf(
     });
 }
 
-/** The labels of the present members' pods, and of the first ones before they exist. */
+/** The labels of the present members' pods or, before any exist, those of the founders' pods. */
 function labelsOfPods(cluster: EtcdCluster) {
   const { spec, status } = cluster;
   const names = status?.members.length

@@ -59,7 +59,7 @@ export function networkPolicy(
   return {
     apiVersion: 'networking.k8s.io/v1',
     kind: 'NetworkPolicy',
-    // No cluster has a dot in its name.
+    // No cluster has a dot in its name, so this cannot be the name of another cluster's policy.
     metadata: childMetadata(cluster, pods === 'members' ? name : `${name}.${pods}`),
     spec: {
       ...own[pods],
@@ -77,7 +77,9 @@ export function operatorPods(namespace: string) {
   };
 }
 
-/** A policy sees the port of the pod behind a Service, which is etcd's own as a rule. */
+/**
+ * A policy applies to the port of the pod behind a Service, which is usually etcd's default port.
+ */
 function toSource(flow: Flow, { source }: ReplicaSpec) {
   const named = source.endpoints.map((url) => Number(url.split(':').at(-1)));
   return { ports: rulePorts({ ...flow, ports: [...new Set([...flow.ports, ...named])] }) };

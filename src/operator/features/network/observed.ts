@@ -11,8 +11,9 @@ declare module '../../core/observed.ts' {
 export type ForeignPolicy = {
   readonly name: string;
   /**
-   * Whether it has rules, and none of them admits this namespace to the client or peer port. The
-   * members could not run under it alone, so it is meant as an addition and not as a restriction.
+   * Whether the policy has rules, and none of them admits this namespace to the client or peer
+   * port. The members could not run under this policy alone, so it is meant as an addition and not
+   * as a restriction.
    */
   readonly onlyAdds: boolean;
   /** The peers that it admits to the client port. */

@@ -18,7 +18,7 @@ type Rule = Partial<Record<'from' | 'to', Peer[]>> & { ports?: V1NetworkPolicyPo
 /** Stands for a rule without peers. */
 export const anybody: Peer = {};
 
-/** Policies add up. Pods without one are open, and an empty list in a rule means all. */
+/** Policies add up. A pod without any policy is open, and an empty list in a rule means all. */
 export function allowedPeers(
   policies: Policies,
   direction: Direction,

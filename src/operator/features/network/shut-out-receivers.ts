@@ -45,7 +45,10 @@ export const shutOutReceivers: Reporter = (input) => {
   });
 };
 
-/** The operator reads neither a namespace's other labels nor its pods' addresses, so those may. */
+/**
+ * The operator reads neither a namespace's other labels nor its pods' addresses, so a peer that
+ * selects by those counts as admitting the namespace.
+ */
 function mayAdmit(peer: Peer, namespace: string): boolean {
   if (peer === anybody || peer.ipBlock) return true;
   if (peer.namespaceSelector === undefined) return false;

@@ -7,9 +7,9 @@ import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts'
 import { annotationKeys } from '../../resources/labels.ts';
 
 /**
- * Whether the cluster's data began empty under an operator with the default policy. Other data may
- * have clients in other namespaces already. The answer is final once the cluster has formed. The
- * status, the peer Service and the claims all record it, and any of them is enough.
+ * Whether the cluster's data began empty under an operator that has the default policy. Any other
+ * data may already have clients in other namespaces. The answer is final once the cluster has
+ * formed. The status, the peer Service and the claims all record it, and any one record is enough.
  */
 export function hasStartedEmpty(input: PlanInput): boolean {
   const isOnService = input.observed.objects.some(
@@ -19,7 +19,10 @@ export function hasStartedEmpty(input: PlanInput): boolean {
   return hasStartedWith(input, 'networkPolicy', isReported);
 }
 
-/** The same for any default. `isReported` is undefined if only the claims can tell. */
+/**
+ * Like `hasStartedEmpty`, for any protective default. `isReported` is undefined if only the claims
+ * can tell.
+ */
 export function hasStartedWith(
   { cluster, observed, settings, state }: PlanInput,
   protection: Protection,
@@ -33,7 +36,8 @@ export function hasStartedWith(
   if (!state.hasFormed && observed.workloads.length === 0) {
     const earlier = [...observed.keptVolumes, ...observed.volumes.filter(({ origin }) => origin)];
     if (earlier.length > 0) return earlier.some(isMarked);
-    // A restore is closed until its result says that the backup lacks the record.
+    // A restored cluster has the protection until the restore's result says that the backup lacks
+    // it.
     return spec.bootstrap?.adopt === undefined && spec.replica === undefined;
   }
   if (bootstrapSource(cluster) === undefined || spec.restore) return isRecorded;
@@ -41,7 +45,7 @@ export function hasStartedWith(
   return founder ? hasProtection(founder.restoredProtections, protection) : isRecorded;
 }
 
-/** Claims outlive the EtcdCluster, and tell its successor which defaults their data had. */
+/** Claims outlive the EtcdCluster, so they tell a later cluster which defaults their data had. */
 export const recordProtections = subReconciler(
   { order: 'Volumes', needs: ['disks'], isUnreported: true },
   (input) => {

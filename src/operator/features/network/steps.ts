@@ -6,7 +6,10 @@ import { act, type Decision, type PlanInput, proceed, subReconciler } from '../.
 import { defaultPolicy, presentDefault, wantedDefault } from './default-policy.ts';
 import { networkPolicy, subjects } from './network-policy.ts';
 
-/** Each refusal is an event and a failed pass, and an admission rule seldom changes. */
+/**
+ * The pause after a refusal. Each refusal causes an event and a failed pass, and an admission rule
+ * seldom changes.
+ */
 const RETRY_MS = 300_000;
 
 /** Creates the policies before any member, and deletes those that the manifest no longer asks for. */
@@ -18,7 +21,7 @@ export const ensureNetworkPolicy = subReconciler({ order: 'Network', goesFirst: 
     return planObjects(input, policies, 'NetworkPolicyApplied');
   }
   const applying = input.policyRefusal ? proceed : applyDefault(input);
-  // A policy goes only after its successor has come, so that no port opens in between.
+  // An old policy is deleted only after the new policy exists, so that no port opens in between.
   if (applying.then === 'act') return isAwaited(input) ? applying : proceed;
   const own = presentDefault(input);
   return remove(

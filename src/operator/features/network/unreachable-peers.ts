@@ -62,13 +62,13 @@ function describeMajority(input: PlanInput): string | undefined {
   return `${names} cannot reach each other: they are running, but elect no leader`;
 }
 
-/** The others have a leader. */
+/** Describes the members that cannot reach the others, while the others have a leader. */
 function describeMinority(input: PlanInput): string | undefined {
   const problems = input.state.members.flatMap((member) => {
     const { name, pod, report, isLearner } = member;
     const problem = `${name} cannot reach the other members`;
     if (member.isRemoved) return [];
-    // A new member exits instead of waiting.
+    // A new member that reaches no peer exits instead of waiting.
     const hasGivenUp = pod !== undefined && foundNoPeer(pod);
     if (hasGivenUp && !report && !hasOnlyPeerPort(input, member)) return [problem];
     if (!isWaiting(input, member)) return [];

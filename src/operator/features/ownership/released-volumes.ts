@@ -6,8 +6,9 @@ import { createdMs, labelKeys } from '../../resources/labels.ts';
 import { contentsOf } from './volume-contents.ts';
 
 /**
- * A class that retains volumes collects those of every former member over the years. Only this many
- * are read, which covers the largest cluster together with the one that a restore has replaced.
+ * A storage class that retains volumes collects those of every former member over the years. Only
+ * this many are read, which is enough for the largest cluster plus the cluster that a restore has
+ * replaced.
  */
 const READ_MAX = 18;
 
@@ -30,7 +31,8 @@ export function releasedVolumes(
     return Boolean(wasBound) && isKept && !isClaimed;
   };
   const read = claims.filter((claim) => contentsOf(claim) !== undefined);
-  // Unused claims alone are left of an earlier choice, and must not hide the volumes of this one.
+  // If all claims that were read are retained, they are left over from an earlier choice. They must
+  // not use up the room for the volumes of this choice.
   const isChoosing = read.some(({ metadata }) => !metadata?.labels?.[labelKeys.retained]);
   const room = READ_MAX - (isChoosing ? read.length : 0);
   // A volume that a person has freed counts however old it is.
@@ -51,7 +53,10 @@ export function describeReleased(volumes: readonly V1PersistentVolume[]): string
   return lines.join(', ') + more;
 }
 
-/** Several volumes may have had claims of one name. The newest keeps it, and the others get a suffix. */
+/**
+ * Several volumes may have had claims of the same name. The newest volume keeps the name, and the
+ * others get a suffix.
+ */
 export function freeingCommand(
   volumes: readonly V1PersistentVolume[],
   claims: readonly V1PersistentVolumeClaim[],

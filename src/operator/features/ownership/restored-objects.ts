@@ -23,7 +23,8 @@ export type Adoption = {
 
 /**
  * Plans the adoption of restored members, without a restart, and of the objects around them.
- * Undefined while a StatefulSet is left that is no copy, as after `--cascade=orphan`.
+ * Undefined while there is a leftover StatefulSet that was not restored, as after
+ * `--cascade=orphan`.
  */
 export function planAdoption(
   cluster: EtcdCluster,
@@ -51,9 +52,9 @@ export function childAdoption(
 }
 
 /**
- * A StatefulSet is a copy if it mounts a claim of its cluster that has another UID than it records.
- * It comes last, so that an interrupted adoption is found again. A claim that came back empty is
- * noticed later, when its member refuses to start on it.
+ * A StatefulSet counts as restored if it mounts a claim of its cluster whose UID differs from the
+ * recorded UID. The StatefulSet is patched last, so that an interrupted adoption is found again. A
+ * claim that was restored empty is noticed later, when its member refuses to start on it.
  */
 function memberAdoption(
   cluster: EtcdCluster,

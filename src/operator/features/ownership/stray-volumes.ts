@@ -19,24 +19,28 @@ import {
 
 /**
  * A cluster's data can outlive every label: a deleted namespace leaves its retained
- * PersistentVolumes, and a person binds them to new claims. Only the names then connect them with
- * the cluster. That is too little to use them unasked, and enough not to start empty beside them.
+ * PersistentVolumes, and a person binds them to new claims. Only their names then connect them with
+ * the cluster. That is not enough to use them without asking, but it is enough to refuse an empty
+ * start.
  *
- * Once a person has handed them over, each is read. The cluster starts by itself only if they hold
- * one history and nothing is left unread. Otherwise a person chooses. No volume is ever deleted.
+ * Once a person has handed the volumes over, each is read. The cluster starts by itself only if
+ * they hold one history and no volume is left unread. Otherwise a person chooses. No volume is ever
+ * deleted.
  */
 
 type Claim = V1PersistentVolumeClaim;
 
 export type StrayVolumes = {
   readonly claims: readonly Claim[];
-  /** Those whose `claimRef` is in the cluster's namespace. */
+  /** The PersistentVolumes whose `claimRef` is in the cluster's namespace. */
   readonly volumes: readonly V1PersistentVolume[];
   /** By claim name: why it cannot be read for now. */
   readonly delays?: ReadonlyMap<string, string>;
 };
 
-/** A label makes a claim either a kept volume, which adopt-volumes.ts then adopts, or an unused one. */
+/**
+ * `label` marks a claim either as a kept volume, which adopt-volumes.ts then adopts, or as unused.
+ */
 export type StrayPlan =
   | { readonly kind: 'create' | 'label'; readonly claim: Claim }
   | { readonly kind: 'read'; readonly claims: readonly Claim[] }
@@ -91,7 +95,7 @@ export function planStrayVolumes(cluster: EtcdCluster, found: StrayVolumes): Str
   return missing.length === 0 ? undefined : askToFree(cluster, missing, found.claims);
 }
 
-/** Whether the labels still say that these are the claims which one cluster has left. */
+/** Whether the labels still show that one cluster has left all these claims. */
 function areKeptTogether(claims: readonly Claim[]): boolean {
   const origins = new Set(claims.map((claim) => labelOf(claim, 'clusterUid')));
   return (
@@ -162,7 +166,10 @@ function starting(cluster: EtcdCluster, candidate: Candidate): Suggestion {
   return { action, command: choosing(cluster, names) };
 }
 
-/** The way on if no pod can read a volume. One claim for each member is only a proposal. */
+/**
+ * The suggestion if no pod can read the volumes. It proposes one claim for each member, which the
+ * person must check.
+ */
 function startingUnread(cluster: EtcdCluster, names: readonly string[]): Suggestion {
   const byMember = Map.groupBy(names.toSorted(), (name) => memberOfClaim(cluster, name));
   return {
@@ -185,7 +192,7 @@ function isIgnoring({ metadata }: EtcdCluster): boolean {
   return metadata.annotations[annotationKeys.ignoreVolumes] === metadata.uid;
 }
 
-/** Undefined unless the annotation names existing claims, each of another member. */
+/** Undefined unless the annotation names existing claims that all belong to different members. */
 function chosenAmong(cluster: EtcdCluster, claims: readonly Claim[]): readonly Claim[] | undefined {
   const { uid, annotations } = cluster.metadata;
   const [answered, list = ''] = (annotations[annotationKeys.adoptVolumes] ?? '').split(':');
@@ -196,8 +203,9 @@ function chosenAmong(cluster: EtcdCluster, claims: readonly Claim[]): readonly C
 }
 
 /**
- * One write at a time. The unused claims come first, so that a restarted operator finds the same
- * candidate among the rest. They are labelled and kept like the unused claims of a restore.
+ * Plans one write at a time. The unused claims are labelled first, so that a restarted operator
+ * finds the same candidate among the rest. They are labelled and kept like the unused claims of a
+ * restore.
  */
 function adopt(cluster: EtcdCluster, all: readonly Claim[], chosen: readonly Claim[]) {
   const label = (claim: Claim, labels: object): StrayPlan => {
@@ -221,7 +229,9 @@ function adopt(cluster: EtcdCluster, all: readonly Claim[], chosen: readonly Cla
   return next && label(next, { [labelKeys.clusterUid]: origin });
 }
 
-/** A new claim that names a released volume stays pending while that has the old claim's UID. */
+/**
+ * A new claim that names a released volume stays pending while the volume has the old claim's UID.
+ */
 function waitsFor(claim: Claim, { metadata, spec }: V1PersistentVolume): boolean {
   const { uid } = spec?.claimRef ?? {};
   return claim.spec?.volumeName === metadata?.name && Boolean(uid) && uid !== claim.metadata?.uid;

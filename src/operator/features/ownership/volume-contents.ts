@@ -50,11 +50,12 @@ export type ReadVolume = MemberData & { readonly claimName: string; readonly mem
 export type Candidate = readonly [ReadVolume, ...ReadVolume[]];
 
 /**
- * One candidate for each history, the last written first. Volumes of former members are in none.
+ * Returns one candidate for each history, the last written first. The volumes of former members
+ * belong to no candidate.
  *
- * Within a cluster ID, the volume that has gone furthest says who the members are. The rest make a
- * second history only if they could elect a leader among themselves, as the members can that a
- * quorum recovery has left behind.
+ * Among the volumes with one cluster ID, the volume with the newest log says who the members are.
+ * The other volumes form a second history only if they could elect a leader among themselves, as is
+ * the case for the members that a quorum recovery has left behind.
  */
 export function candidatesAmong(volumes: readonly ReadVolume[]): readonly Candidate[] {
   const candidates: Candidate[] = [];
@@ -73,7 +74,7 @@ export function lastWriteOf(candidate: Candidate): string {
   return candidate.map(({ writtenAt }) => writtenAt).reduce((a, b) => (a > b ? a : b));
 }
 
-/** Of two copies of one member, the one that has gone further is taken. */
+/** Of two copies of one member, the copy with the newer log is taken. */
 function membersWith(first: ReadVolume, sorted: readonly ReadVolume[]): Candidate {
   const members: [ReadVolume, ...ReadVolume[]] = [first];
   for (const volume of sorted) {

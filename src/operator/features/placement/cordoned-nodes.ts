@@ -26,7 +26,7 @@ function isCordoned(input: PlanInput, node: ObservedNode): boolean {
 /** Why the field can have no effect; undefined if it can. */
 function blockerOf(input: PlanInput): string | undefined {
   if (input.observed.nodes === undefined) return 'the operator cannot read Nodes';
-  // A successor could land on a cordoned node, and so could the next.
+  // If the members tolerate cordons, each successor could land on a cordoned node again.
   const taints = [{ key: cordonKey, effect: 'NoSchedule' }];
   return untoleratedTaints(input, { taints }).length === 0
     ? 'the members tolerate cordons'
@@ -40,9 +40,10 @@ function movesMembers(input: PlanInput): boolean {
 }
 
 /**
- * Whether the budget must refuse every eviction. A drain evicts right after its cordon, so that
- * cannot wait for one. If the successor finds no room, it may be waiting for the drained node's own
- * replacement. The drain then goes first, provided that the quorum can spare a member.
+ * Whether the disruption budget must refuse every eviction. A drain evicts right after its cordon,
+ * so the budget cannot wait for a cordon to appear. If the successor finds no room, it may be
+ * waiting for the node that replaces the drained node. The drain may then go first, provided that
+ * the quorum can spare a member.
  */
 export function blocksDrains(input: PlanInput): boolean {
   const { state, nowMs } = input;
@@ -77,7 +78,10 @@ function cordonedNodeOf(input: PlanInput, member: MemberState): ObservedNode | u
   return node && isCordoned(input, node) ? node : undefined;
 }
 
-/** A learner has the place of the next successor, and no serving voter leaves while one is down. */
+/**
+ * Chooses the member to move. A learner comes first, because it blocks the next successor. A member
+ * that is down comes next, because no serving voter may leave before it.
+ */
 function nextOf({ cluster }: PlanInput, members: readonly MemberState[]): MemberState | undefined {
   return firstBy(members, (member) => {
     if (member.isLearner) return 4;
@@ -89,7 +93,8 @@ function nextOf({ cluster }: PlanInput, members: readonly MemberState[]): Member
 /** The request follows from the nodes alone, so an uncordon ends it and the successor leaves. */
 export const leaveCordonedNodes = requester({ order: 'Leaving', needs: ['quorum'] }, (input) => {
   if (!movesMembers(input)) return [];
-  // A storage class may bind each new claim to a cordoned node, so learners go only after a pause.
+  // A storage class may bind each new claim to a cordoned node, so a learner is replaced only after
+  // a pause.
   const isEarly = (one: MemberState) => one.isLearner && !one.pod?.nodeName && !isDown(input, one);
   // The Node of an evicted member may be deleted. Its successor is still needed then.
   const isEvicted = (one: MemberState) =>
@@ -106,7 +111,10 @@ export const leaveCordonedNodes = requester({ order: 'Leaving', needs: ['quorum'
   return [replaceMember(input, member, { kind: 'Replace', cause, why, withdrawal })];
 });
 
-/** Without the field, names the members that a drain strands. One annotation moves one of them. */
+/**
+ * If the field is off, names the members that a drain would strand, and suggests the annotation
+ * that moves one of them.
+ */
 export function cordonReport(input: PlanInput): Required<Pick<Report, 'warnings' | 'remedies'>> {
   const { cluster, state, settings } = input;
   const blocker = cluster.spec.placement.moveOffCordonedNodes && blockerOf(input);

@@ -16,10 +16,10 @@ import {
 } from '../../core/state.ts';
 import { blockedBy, type PlanInput, type StepInput } from '../../core/step.ts';
 import { upgradeRemedy, withheldRemoval } from '../../core/unsupported-members.ts';
-/** Decides when a member that its node keeps from serving is given up. */
+/** Decides when to give up a member that cannot serve because of its node. */
 import { risksOf } from './spread.ts';
 
-/** Nodes that fall silent within this time of each other do so at once. */
+/** Nodes that fall silent within this time of each other count as having failed together. */
 const togetherMs = 300_000;
 
 /** When the operator first saw the member's current problem; a node's clock is not trusted. */
@@ -40,7 +40,7 @@ export function strandedOutcome(
   const trouble = member.verdict.nodeProblem;
   if (trouble === undefined || !(member.identity ?? member.old)) return undefined;
   if (hasQuorum(state) && member.listed === undefined) {
-    // The scheduler's anti-affinity counts a terminating pod, and this one never ends.
+    // The scheduler's anti-affinity counts a terminating pod, and this pod never ends.
     const text = 'it is removed, but its pod keeps new members out of that zone';
     const isBlockingZone = member.pod?.nodeName && risksOf(input).some((one) => one.isAvoidable);
     return isBlockingZone ? { text, remedy: nodeRemedy(input, member) } : undefined;

@@ -17,7 +17,8 @@ import { movingMember, rebalance, risksOf } from './spread.ts';
 
 const report: Reporter = (input, _, soFar) => {
   const { cluster, state } = input;
-  // The status that begins an update or rolls it back decides which template new members get.
+  // The new status decides which template new members get, because it may begin or roll back an
+  // update.
   const { spec } = input.requestedUpdate ?? cluster;
   const running = withRunningSettings({ ...cluster, spec, status: soFar });
   const verdict = faultTolerant({ ...input, cluster: { ...cluster, spec: running.spec } });
@@ -48,7 +49,7 @@ const report: Reporter = (input, _, soFar) => {
   const isRisky =
     verdict?.reason === 'NeedlessMajority' ||
     (verdict?.reason === 'TooFewNodes' && (input.observed.nodes?.size ?? 0) > 1);
-  // During a restore a name stands for two members, and the time of one is not the other's.
+  // During a restore an old and a new member share a name, and must not share this time.
   const isRestoring = cluster.status?.restoring !== undefined;
   const members = soFar.members.map(({ strandedSince: ___, ...one }) => {
     const isStranded =
@@ -76,7 +77,7 @@ function faultTolerant(input: PlanInput): BareCondition | undefined {
   if (observed.volumeAffinities === undefined) return undefined;
   const all = voters(state);
   const isPlaced = (one: MemberState): boolean =>
-    // Without its workload a pod is about to end, and does not show what admission has added.
+    // A pod without its workload is about to end, and does not show what admission has added.
     one.workload !== undefined &&
     Boolean(one.pod?.nodeName) &&
     !one.pod?.isNodeGone &&
@@ -121,7 +122,7 @@ const transferLeaderOnCordon = subReconciler(
     };
     const { leader } = state;
     if (leader === undefined || !isOnCordonedNode(leader)) return proceed;
-    // A member that is about to be disturbed would only hand the leadership back.
+    // A member that an operation is about to disrupt would only hand the leadership back.
     const named = operationsIn(cluster.status).map(({ member }) => member);
     const members = state.members.filter(
       (one) => one.isUpdated && !named.includes(one.name) && !isOnCordonedNode(one),

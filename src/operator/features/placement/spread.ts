@@ -56,10 +56,16 @@ export function risksOf(input: PlanInput): readonly Risk[] {
 
 /** The members must have been healthy this long, so that a round of drains can finish first. */
 const calmMs = 60_000;
-/** The scheduler may not take the hint, so the pause after a move grows fourfold, up to a day. */
+/**
+ * The scheduler may place the new member no better, so the pause after each move grows fourfold, up
+ * to a day.
+ */
 const pauseMs = { first: 60_000, longest: 86_400_000 };
 
-/** Any other cause would keep a lost member's successor down too, so it is reported. */
+/**
+ * Whether a new member is down for lack of room. Any other cause would also keep the successor of a
+ * lost member down, so it is reported instead.
+ */
 export function lacksRoom({ verdict }: MemberState): boolean {
   return ['Scheduling', 'Node', 'Volume', 'Admission'].includes(verdict.cause ?? '');
 }
@@ -86,7 +92,7 @@ export const rebalance = requester({ order: 'Optional', needs: ['quorum'] }, (in
   ];
 });
 
-/** The member that is being moved, or is the next. */
+/** The member that is being moved, or that is moved next. */
 export function movingMember(input: PlanInput): MemberState | undefined {
   const { cluster, state, nowMs } = input;
   if (!cluster.spec.placement.rebalance) return undefined;

@@ -13,9 +13,9 @@ import { memberName } from '../../../resources/names.ts';
 import { isRefusal } from './refused-writes.ts';
 
 /**
- * Adds to a passed trial whether the API server would refuse the restored member's claim. The old
- * volumes are kept, so stopping their members frees no storage quota. A dry run reserves nothing,
- * and so leaves nothing behind if the restore is withdrawn.
+ * Once a trial has passed, checks whether the API server would refuse the restored member's claim.
+ * That matters because the old volumes are kept, so stopping their members frees no storage quota.
+ * The check is a dry run, which leaves nothing behind if the restore is withdrawn.
  */
 export async function withClaimRefusal(
   client: ApiVerbs<'create'>,
@@ -27,7 +27,7 @@ export async function withClaimRefusal(
   if (trial?.state !== 'passed' || !isDue || isInMemory(cluster)) return trial;
   const taken = [...volumes, ...replacedVolumes].map(({ name }) => name);
   const plan = memberVolumePlan(cluster, memberName(cluster, 0), taken);
-  // The new volume is as large as the largest one that it replaces.
+  // The new volume is as large as the largest volume that it replaces.
   const sizeRequest = volumes
     .filter(({ isRetained, state }) => !isRetained && state !== 'deleting')
     .map((volume) => providedSize(volume) || plan.sizeRequest)
@@ -38,7 +38,8 @@ export async function withClaimRefusal(
     return trial;
   } catch (error) {
     if (isRefusal(error)) return { ...trial, claimRefusal: messageOf(error) };
-    // Names are checked after admission, and the restore picks a free one.
+    // A name conflict is detected only after admission has passed, and the restore picks a free
+    // name.
     if (hasStatus(error, 409)) return trial;
     throw error;
   }

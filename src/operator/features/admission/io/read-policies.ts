@@ -3,12 +3,12 @@ import { isMap } from '../../../api/unknown-fields.ts';
 import { type ApiVerbs, ignoring } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 
-/** A pass that repairs a cluster does not wait long for them. */
+/** The read is short, because the pass may be repairing a cluster. */
 const POLICIES_READ_MS = 3_000;
 
 /**
- * The resources for which a default request could overrule the namespace's own, or get a pod
- * refused. Undefined if the operator may not read the policies.
+ * The resources, such as `memory`, for which a default request could override the namespace's own
+ * default, or get a pod refused. Undefined if the operator may not read the policies.
  */
 export async function readGovernedResources(
   client: ApiVerbs<'list'>,
@@ -29,8 +29,9 @@ export async function readGovernedResources(
 }
 
 /**
- * Any request brings a pod under such a quota. Other quotas need no care: they count only resources
- * that every pod must name anyway, and a default yields to those.
+ * Whether the quota applies only to pods with requests, so that any default request brings a pod
+ * under it. Other quotas are harmless: they count only resources that every pod must name anyway,
+ * and such a resource gets no default.
  */
 function dependsOnQosClass({ spec }: V1ResourceQuota): boolean {
   const selected = spec?.scopeSelector?.matchExpressions?.map(({ scopeName }) => scopeName) ?? [];

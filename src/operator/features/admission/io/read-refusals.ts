@@ -7,7 +7,7 @@ import { matching, resources } from '../../../kubernetes-client/resources.ts';
 
 /** Events only explain, so a pass does not wait long for them. */
 const EVENTS_READ_MS = 3_000;
-/** Only these events report a refused pod, and a failure to provision, attach or mount. */
+/** A refused pod, and a failure to provision, attach or mount, show only in these events. */
 const failures: readonly string[] = [
   'FailedCreate',
   'ProvisioningFailed',
@@ -26,7 +26,7 @@ const resizeResults: readonly string[] = [
   'VolumeResizeSuccessful',
   'FileSystemResizeRequired',
 ];
-/** What kubelet says of a container until the pod's volumes are mounted. */
+/** The reasons that kubelet gives for a container until the pod's volumes are mounted. */
 const beforeMounts: readonly string[] = ['ContainerCreating', 'PodInitializing'];
 const noteCharsMax = 1_024;
 
@@ -42,7 +42,9 @@ async function readEvents(client: ApiVerbs<'list'>, namespace: string, uid: stri
   return items.toSorted((a, b) => version(a) - version(b));
 }
 
-/** Why the controller of this object cannot create its pod or volume; undefined if none says so. */
+/**
+ * Why the controller of this object cannot create its pod or volume; undefined if no event says.
+ */
 async function readRefusal(
   client: ApiVerbs<'list'>,
   namespace: string,
@@ -61,8 +63,9 @@ async function readRefusal(
 }
 
 /**
- * The resizer writes no condition for an error that it takes as temporary, such as an exhausted
- * quota on Google Cloud. Timeouts and conflicts come as the same event, and do not count.
+ * Adds a resize error from the claim's events. The resizer writes no condition for an error that it
+ * considers temporary, such as an exhausted quota on Google Cloud. Timeouts and conflicts cause the
+ * same event, and are ignored.
  */
 async function withResizeError(
   client: ApiVerbs<'list'>,
@@ -79,7 +82,7 @@ async function withResizeError(
   return { ...volume, resizeFailure, resizeProblem: shortened(note, noteCharsMax) };
 }
 
-/** Why a Job that has no active pod gets none, or its newest pod not its volumes. */
+/** Why a Job without an active pod gets no pod, or why its newest pod cannot mount its volumes. */
 export async function podRefusalOf(
   client: ApiVerbs<'list'>,
   { metadata, status }: V1Job,
@@ -93,7 +96,10 @@ export async function podRefusalOf(
   return await readRefusal(client, metadata?.namespace ?? '', metadata?.uid ?? '');
 }
 
-/** Adds the refusals of workloads without a pod, claims without a volume or its size, and mounts that fail. */
+/**
+ * Adds the reasons why a workload has no pod, a claim has no volume or is not expanded, or a mount
+ * fails.
+ */
 export async function withRefusals(
   client: ApiVerbs<'list'>,
   namespace: string,

@@ -9,12 +9,15 @@ import {
   TooEarlyError,
 } from '../../../kubernetes-client/kubernetes-client.ts';
 
-/** 500 is the answer for a webhook that is down, and for an unknown field in an applied object. */
+/**
+ * 500 counts too: the API server gives it for a webhook that is down, and for an unknown field in
+ * an applied object.
+ */
 export function isRefusal(error: unknown): boolean {
   return hasStatus(error, 400, 403, 422, 500);
 }
 
-/** The oldest refusal is forgotten beyond this number. */
+/** Beyond this number of refusals, the oldest is forgotten. */
 const REFUSED_MAX = 16;
 /**
  * The admission plugin OwnerReferencesPermissionEnforcement learns of new CRDs every 30 s, and
@@ -37,7 +40,9 @@ export class RefusedWrites {
     return this.#refused.filter(({ generation }) => generation === metadata.generation);
   }
 
-  /** Passes the result of a write on. TLSReady reports the Secrets. */
+  /**
+   * Awaits a write, and remembers if it is refused. Secrets are left out: TLSReady reports those.
+   */
   async watch<T>({ metadata }: EtcdCluster, action: PlatformAction, write: Promise<T>): Promise<T> {
     const what = describeAction(action);
     this.#refused = this.#refused.filter((one) => one.what !== what);

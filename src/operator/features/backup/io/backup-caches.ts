@@ -9,7 +9,7 @@ import {
 import { havingLabel, type Resource, resources } from '../../../kubernetes-client/resources.ts';
 import { backupLabel } from '../../../resources/labels.ts';
 
-/** The names of those whose pass a change calls for. They need not exist. */
+/** The names of the objects that a change must queue. These objects need not exist. */
 type Concerned = Partial<Record<'backup' | 'schedule' | 'cluster', string | undefined>>;
 
 /**

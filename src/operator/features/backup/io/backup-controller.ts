@@ -52,7 +52,7 @@ export class BackupController {
       async (key) => {
         const [namespace = '', kind, ...name] = key.split('/');
         const own = kind === 'backup' ? resources.etcdBackup : resources.etcdBackupSchedule;
-        // The list that brings these objects back queues them again.
+        // These objects were evicted from the cache. The next list queues them again.
         if (this.evictedIn(namespace).includes(own)) return undefined;
         const isKnown = this.#caches.knows(namespace) && knowsClusters(namespace);
         if (!isKnown) return UNKNOWN_MS;
@@ -83,7 +83,8 @@ export class BackupController {
     const trial = await this.#trials.observe(objects, cluster);
     const backups = objects.all(resources.etcdBackup, name).map(readEtcdBackup);
     const schedules = objects.all(resources.etcdBackupSchedule, name).map(readEtcdBackupSchedule);
-    // A namespace may hold a whole fleet's backups, and only a restore looks at the others'.
+    // A namespace may hold the backups of many clusters, and only a restore needs those of the
+    // others.
     const isRestorable =
       (cluster.spec.restore ?? cluster.spec.bootstrap?.restore) !== undefined &&
       this.#caches.knows(namespace, [resources.etcdBackup]);

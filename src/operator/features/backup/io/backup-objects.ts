@@ -59,8 +59,9 @@ export class BackupObjects {
   }
 
   /**
-   * Has kubelet fail the pods that a sidecar keeps running after a failed attempt, so that their
-   * Job tries again. If that is refused, the next pass repeats it, until the Job's own deadline.
+   * Makes kubelet fail the pods that a sidecar keeps running after a failed attempt, so that their
+   * Job tries again. If the patch is refused, the next pass repeats it, until the Job's own
+   * deadline.
    */
   async endFailedAttempts(pods: readonly V1Pod[]): Promise<void> {
     const spec = { activeDeadlineSeconds: 1 };
@@ -73,7 +74,10 @@ export class BackupObjects {
     }
   }
 
-  /** Undefined if it exists. Another operator pod may have just created it; the next pass checks. */
+  /**
+   * Resolves to undefined if the object exists. Another operator pod may have just created it,
+   * which the next pass checks.
+   */
   create<T extends KubernetesObject>(resource: Resource, object: T): Promise<T | undefined> {
     return this.#write(resource, () => this.client.create(resource, object)).catch(ignoring(409));
   }

@@ -74,8 +74,8 @@ export async function reconcileBackup(
 }
 
 /**
- * Deletes the Job of a recorded backup if only a sidecar keeps it running. Its CronJob would start
- * no other until the deadline, and the Job would then count as failed.
+ * Deletes the Job of a recorded backup if only a sidecar keeps it running. Otherwise its CronJob
+ * would start no other Job until the deadline, and this Job would then count as failed.
  */
 async function deleteHeldJob(objects: BackupObjects, backup: EtcdBackup): Promise<undefined> {
   const { name } = backup.metadata;
@@ -89,7 +89,10 @@ function isJobOf({ metadata }: EtcdBackup, job: V1Job): boolean {
   return isOwnedBy(job, metadata.uid) || metadata.annotations[madeByJobKey] === job.metadata?.uid;
 }
 
-/** Finds or creates the Job, or says why there is none. Undefined if one has just appeared. */
+/**
+ * Finds or creates the Job, or says why there is none. Undefined if someone else has just created
+ * it.
+ */
 async function jobOf(
   deps: BackupDependencies,
   backup: EtcdBackup,

@@ -1,6 +1,9 @@
 import type { FeatureIo } from '../../../feature.ts';
 
-/** The first pass may precede the first list of backups, whose end wakes no cluster. */
+/**
+ * Keeps a cluster from resting after a first pass that ran before the backups were listed, because
+ * the end of that list wakes no cluster.
+ */
 export function awaitFirstList(): FeatureIo {
   let [isFirst, isListed] = [true, false];
   return {

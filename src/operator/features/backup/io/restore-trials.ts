@@ -28,7 +28,7 @@ export class RestoreTrials {
     this.#clock = clock;
   }
 
-  /** Falls back to a live read while a trial is wanted, to avoid creating a second one. */
+  /** Falls back to a live read while a trial is wanted, to avoid creating a second Job. */
   async observe(objects: BackupObjects, cluster: EtcdCluster): Promise<ObservedTrial | undefined> {
     const { uid } = cluster.metadata;
     const name = trialName(cluster);
@@ -72,7 +72,10 @@ export class RestoreTrials {
   }
 }
 
-/** A placeholder trial: it cannot be deleted, and it keeps another from starting. */
+/**
+ * A placeholder for a refused trial. It cannot be deleted, and it keeps another trial from
+ * starting.
+ */
 function refusal(message: string): ObservedTrial {
   return { uid: '', hash: '', state: 'running', message, isBeingDeleted: false };
 }

@@ -44,7 +44,8 @@ async function keepDeployment(
   const present = await objects.find<V1Deployment>(resources.deployment, name);
   const remove = () => objects.delete(resources.deployment, name, present?.metadata?.uid ?? '');
   const isOurs = isOwnedBy(present, metadata.uid);
-  // A restored one cannot be adopted: its selector has the former schedule's UID.
+  // A Deployment that a tool like Velero has restored cannot be adopted, because its selector has
+  // the former schedule's UID.
   if (present && isOrphan(present)) {
     await remove();
     return stoppedStream('Starting', 'the restored Deployment is being replaced');
@@ -70,8 +71,8 @@ async function keepDeployment(
 }
 
 /**
- * A new hash restarts the stream, so that it stops encrypting to a key that was withdrawn. Without
- * the Secret no new pod could start, so the running one stays.
+ * A new hash restarts the stream, so that it stops encrypting to a key that was withdrawn. If the
+ * Secret is missing, no new pod could start, so the hash stays and the old pod keeps running.
  */
 async function recipientsHashOf(
   { objects: { client } }: BackupDependencies,

@@ -14,7 +14,10 @@ import { Failovers } from './failovers.ts';
 /** The pause before a pod is marked again: its kubelet has undone the mark, or the write failed. */
 const MARK_PAUSE_MS = { done: 10_000, failed: 1_000 };
 
-/** A lost zone silences a member of every cluster at once. Further marks wait for a later check. */
+/**
+ * The most pods that are being marked at once. A lost zone silences a member of every cluster, and
+ * the further pods wait for a later check.
+ */
 const MARKS_MAX = 32;
 
 class FleetMarks {
@@ -22,8 +25,8 @@ class FleetMarks {
 }
 
 /**
- * Fails over beside the passes: when a stream breaks, it decides from what is known, because asking
- * the members or the API server first would prolong the outage.
+ * Fails over outside the passes. When a stream breaks, this decides from what is already known,
+ * because asking the members or the API server first would prolong the outage.
  */
 export class FailoverIo implements FeatureIo {
   readonly #context: Context;
@@ -65,7 +68,10 @@ export class FailoverIo implements FeatureIo {
     },
   };
 
-  /** A report that proves the leader alive may be queued behind the event that caused the check. */
+  /**
+   * The check waits until all received reports are read, because a report that proves the leader
+   * alive may be queued behind the event that caused the check.
+   */
   changed(): void {
     const seconds = this.#failovers.takeElectionSeconds();
     if (seconds !== undefined) this.#context.metrics?.failoverEnded(seconds);
@@ -107,13 +113,18 @@ export class FailoverIo implements FeatureIo {
     });
   }
 
-  /** A kubelet that still reaches the member undoes a mark, so marks are spaced. */
+  /**
+   * A kubelet that still reaches the member undoes a mark, so a pod is not marked again at once.
+   */
   #unready(input: StepInput): readonly UnreadyAction[] {
     for (const [uid, untilMs] of this.#marked) if (untilMs <= input.nowMs) this.#marked.delete(uid);
     return planUnready(input).filter(({ podUid }) => !this.#marked.has(podUid));
   }
 
-  /** The only write that needs no lease: it names the pod's UID, and a living kubelet undoes it. */
+  /**
+   * This is the only write that needs no lease. It is safe because it names the pod's UID, and a
+   * living kubelet undoes it.
+   */
   async #mark(mark: UnreadyAction): Promise<void> {
     const { platform, clock } = this.#context;
     const pause = (ms: number) => this.#marked.set(mark.podUid, clock.wallMs() + ms);

@@ -64,7 +64,10 @@ export class Failovers {
     }
   }
 
-  /** The seconds from the evidence to the next leader, once for each failover. */
+  /**
+   * The seconds from the evidence to the election of the next leader. Each failover's time is
+   * returned only once.
+   */
   takeElectionSeconds(): number | undefined {
     const awaited = this.#awaited;
     if (awaited === undefined) return undefined;

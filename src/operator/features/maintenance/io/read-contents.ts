@@ -5,7 +5,7 @@ import { type Observed, reportsIn } from '../../../core/observed.ts';
 import type { ClientOf } from '../../../member-client/member-client.ts';
 import type { StoreContents } from '../observed.ts';
 
-/** The member answers at once with its last scan, and paces the next. */
+/** The member answers at once with its last scan, and decides by itself when to scan again. */
 export async function readContents(
   observed: Observed,
   clientOf: ClientOf,
@@ -20,7 +20,10 @@ export async function readContents(
   return { kind: 'scanned', liveShare: liveBytes / (liveBytes + historyBytes || 1) };
 }
 
-/** The leader first. Without a quorum, a login would only delay the pass. */
+/**
+ * The members with a quorum, the leader first. On any other member a login would only delay the
+ * pass.
+ */
 export function servingNames({ views }: Observed): readonly string[] {
   return views
     .filter((view) => view.kind === 'reported')

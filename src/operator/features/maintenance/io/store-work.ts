@@ -14,8 +14,9 @@ type StoreAction = ActionOf<'defragment' | 'compact'>;
 type Kind = StoreAction['kind'];
 
 /**
- * A defragmentation copies a store, and a fleet often shares its disks and one schedule. A
- * compaction ends an outage, so it has places of its own. No namespace gets more than half.
+ * How many of each kind may run at once. A defragmentation copies a store, and the clusters of a
+ * fleet often share their disks and one schedule. A compaction ends an outage, so it has its own
+ * places. No namespace gets more than half of the places.
  */
 const PLACES: Readonly<Record<Kind, number>> = { defragment: 8, compact: 32 };
 
@@ -24,7 +25,7 @@ type Job = { readonly owner: StoreWork; readonly action: StoreAction; isStarted:
 /** The state that all clusters of one operator share. */
 export class FleetWork {
   readonly jobs = new Set<Job>();
-  /** Those with a defragmentation that is held back, the earliest first. */
+  /** The clusters whose defragmentation is held back, the earliest first. */
   readonly waiting = new Set<StoreWork>();
 }
 
@@ -35,7 +36,7 @@ export function maintenanceIo(context: Context): FeatureIo {
   const { fleet, log, named, members, onChange } = context;
   const { KV, Maintenance } = methods;
   const work = new StoreWork(fleet.the(FleetWork), context.cluster().metadata.namespace, onChange);
-  // No pass is left to report the failure.
+  // The pass has ended by then, so a failure can only be logged.
   const failed = (error: unknown) => log.warn('maintenance failed', { ...named, error });
   return {
     observe: async (soFar) => ({ storeContents: await readContents(soFar, members.clientOf) }),
@@ -97,7 +98,10 @@ export class StoreWork {
     }
   }
 
-  /** Returns false, and runs nothing, for a batch without such work. `run` must not reject. */
+  /**
+   * Starts a batch in the background. Returns false, and runs nothing, if the batch has no
+   * defragmentation or compaction. `run` must not reject.
+   */
   start(batch: readonly Action[], run: () => Promise<unknown>): boolean {
     const job = this.#jobs.find(({ action }) => batch.includes(action));
     if (job === undefined) return false;
@@ -108,7 +112,7 @@ export class StoreWork {
     return true;
   }
 
-  /** Ends a pass, which may have failed before its work began. */
+  /** Frees the places of a pass that has ended, perhaps by failing, before its work began. */
   releaseUnused(): void {
     for (const job of this.#jobs) if (!job.isStarted) this.#release(job);
   }
@@ -118,7 +122,10 @@ export class StoreWork {
     for (const job of this.#jobs) this.#release(job);
   }
 
-  /** If the cluster that is woken no longer needs the place, the others' next passes find it. */
+  /**
+   * Frees a place and wakes a waiting cluster. If that cluster no longer needs the place, the next
+   * passes of the other clusters find it.
+   */
   #release(job: Job): boolean {
     const { jobs, waiting } = this.#fleet;
     if (!jobs.delete(job)) return false;

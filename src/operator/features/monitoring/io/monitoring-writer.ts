@@ -40,8 +40,8 @@ export class MonitoringWriter {
   }
 
   /**
-   * Starts a round if one is due. The cluster's status must be stored already: after a crash,
-   * `status.monitoring` is all that says that there may be objects to delete.
+   * Starts a round of writes if one is due. The cluster's status must be stored already: after a
+   * crash, only `status.monitoring` says that there may be objects to delete.
    */
   follow(cluster: EtcdCluster): void {
     if (cluster.status?.monitoring === undefined || haltReasonOf(cluster) || this.#isBusy) return;
@@ -96,7 +96,7 @@ export class MonitoringWriter {
   }
 }
 
-/** Also one whose labels were removed, or that a tool like Velero has restored. */
+/** An object also counts if its labels were removed, or if a tool like Velero has restored it. */
 function isOurs(cluster: EtcdCluster, object: KubernetesObject): boolean {
   return (
     belongsTo(cluster, object) ||
@@ -118,7 +118,7 @@ function failure(
   const object = `${kind} ${name}`;
   const wasThere = status?.monitoring?.objects.includes(object) === true;
   const isForbidden = hasStatus(error, 403);
-  // What was never permitted leaves nothing to delete.
+  // If the operator was never permitted to create the object, there is nothing to delete.
   if (isForbidden && wanted === undefined && !wasThere) return {};
   const message = `${object} cannot be ${wanted ? 'written' : 'deleted'}: ${messageOf(error)}`;
   return {

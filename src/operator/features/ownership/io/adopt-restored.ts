@@ -19,8 +19,8 @@ import { type Adoption, childAdoption, planAdoption } from '../restored-objects.
 type Client = ApiVerbs<'get' | 'mergePatch'>;
 
 /**
- * Adopts what a backup tool has restored. The result ends the pass, which has read some of these
- * objects as foreign; it is undefined if there was nothing to adopt.
+ * Adopts what a backup tool has restored. The returned blocker ends the pass, because the pass has
+ * read some of these objects as foreign. Returns undefined if there was nothing to adopt.
  */
 export async function adoptRestored(
   client: Client,
@@ -30,7 +30,7 @@ export async function adoptRestored(
 ): Promise<Blocker | undefined> {
   const cached = planAdoption(cluster, found);
   if (cached === undefined) return undefined;
-  // Secrets are not cached, so they are read only where one may be waiting.
+  // Secrets are not cached, so they are read only if a Secret may be waiting for adoption.
   const tlsReady = conditionIn(cluster.status, 'TLSReady');
   const isPlain = securedPorts(cluster).length === 0 && Boolean(cluster.status?.clusterID);
   const isDue = cached.length > 0 || (tlsReady ? tlsReady.reason === 'NameTaken' : !isPlain);
@@ -39,7 +39,7 @@ export async function adoptRestored(
     const resource = resourceOf(kind);
     const at = { namespace: cluster.metadata.namespace, name };
     try {
-      // The fields of pods and claims are never applied again.
+      // Pods and claims need no field ownership, because the operator never applies them again.
       const fields =
         'ownerReferences' in patch.metadata ? await takeFieldOwnership(client, resource, at) : {};
       await client.mergePatch(resource, at, {
@@ -56,7 +56,7 @@ export async function adoptRestored(
   return all.length === 0 ? undefined : { reason: 'AdoptingObjects', message, isPassing: true };
 }
 
-/** One that cannot be read is skipped; TLSReady or a warning reports it. */
+/** An object that cannot be read is skipped. TLSReady or a warning reports it. */
 async function uncachedAdoptions(
   client: Client,
   cluster: EtcdCluster,

@@ -9,7 +9,7 @@ import { belongsTo, labelKeys } from '../../../resources/labels.ts';
 import { memberOfClaim, planStrayVolumes, type StrayVolumes } from '../stray-volumes.ts';
 import { ask, deleteReaderJob, type Reader, volumeQuestion } from './read-volume.ts';
 
-/** Several times the claims of the largest cluster; more of these names are not read. */
+/** The most claims that are read: several times as many as the largest cluster has. */
 const CLAIMS_MAX = 64;
 
 const claiming: Blocker = {
@@ -19,15 +19,16 @@ const claiming: Blocker = {
 };
 
 /**
- * Looks for earlier data while a cluster has neither a volume nor a workload. The result ends the
- * pass; it is undefined if the cluster may go on. `cached` has its labelled claims and workloads.
+ * Looks for earlier data while a cluster has neither a volume nor a workload. The returned blocker
+ * ends the pass. Returns undefined if the cluster may go on. `cached` has the cluster's labelled
+ * claims and workloads.
  */
 export async function claimStrayVolumes(
   reader: Reader,
   cached: readonly KubernetesObject[],
 ): Promise<Blocker | undefined> {
   const { client, cluster } = reader;
-  // A takeover and a restore in place both name the data that they are about.
+  // A takeover and a restore in place already name the data that they use.
   if (cluster.spec.bootstrap?.adopt || requestedRestore(cluster)) return undefined;
   if (cached.some((object) => belongsTo(cluster, object))) return undefined;
   const found = await readStrayVolumes(reader);
@@ -45,8 +46,9 @@ export async function claimStrayVolumes(
     return { ...claiming, message: `reading which cluster's data is on ${names.join(', ')}` };
   }
   if (plan === undefined) {
-    // The pass decides from the cache, and would found a cluster beside a claim that it lacks.
-    // It would also miss a claim whose labels have only just changed.
+    // The pass decides from the cache, so it must wait until the cache is current. Otherwise it
+    // would bootstrap a new cluster beside a claim that is not cached yet, or whose labels have
+    // just changed.
     const isUncached = ({ metadata }: KubernetesObject) =>
       metadata?.labels?.[labelKeys.cluster] === cluster.metadata.name &&
       !cached.some(

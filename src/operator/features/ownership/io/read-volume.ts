@@ -1,4 +1,7 @@
-/** Reads one claim's volume, or something about it, with a Job, and records the result on the claim. */
+/**
+ * Runs a Job that reads a claim's volume, or something about it, and records the result on the
+ * claim.
+ */
 
 import type {
   V1Job,
@@ -37,7 +40,10 @@ export type Reader = {
 /** Enough to attach a volume and pull an image. After that, a person may choose without waiting. */
 const PATIENCE_MS = 120_000;
 
-/** A Job that no pass waits for any more ends after this time, and is deleted after as much again. */
+/**
+ * A Job that no pass waits for any more ends after this time, and is deleted after the same time
+ * again.
+ */
 const LEFTOVER_SECONDS = 600;
 
 type Claim = V1PersistentVolumeClaim;
@@ -61,7 +67,10 @@ function prefixOf({ round }: Question): string {
   return round === undefined ? '' : `${round} `;
 }
 
-/** Takes the next step. Resolves to the cause if the Job is overdue or refused; it still goes on. */
+/**
+ * Takes the next step towards the answer. Resolves to the cause if the Job is overdue or refused,
+ * but keeps trying.
+ */
 export async function ask(
   reader: Reader,
   claim: Claim,
@@ -99,7 +108,10 @@ async function takeStep(reader: Reader, claim: Claim, question: Question) {
   return `Job ${at.name} has not finished${why ? `: ${shortened(why, 300)}` : ''}`;
 }
 
-/** A crash between the two writes leaves a Job, which expires or goes when the claim is labelled. */
+/**
+ * A crash between the two writes leaves the Job. It expires, or is deleted when the claim is
+ * labelled.
+ */
 export async function recordAnswer(
   reader: Reader,
   claim: Claim,
@@ -130,7 +142,7 @@ function resultOf(job: V1Job, pod: V1Pod | undefined, { isAnswer }: Question): s
   return JSON.stringify({ why: shortened(why, 300) });
 }
 
-/** The UID tells this Job from one that an earlier EtcdCluster has left. */
+/** The UID distinguishes this Job from a Job that an earlier EtcdCluster has left. */
 function jobNameOf({ cluster: { metadata } }: Reader, claim: Claim, round: string | undefined) {
   const parts = [metadata.uid, claim.metadata?.name, ...(round === undefined ? [] : [round])];
   return {

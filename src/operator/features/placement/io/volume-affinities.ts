@@ -8,7 +8,9 @@ import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { annotationKeys, labelKeys } from '../../../resources/labels.ts';
 
-/** An affinity is set once, but possibly after the volume was bound. */
+/**
+ * A volume's affinity is set only once, but possibly after the volume was bound, so it is reread.
+ */
 const FRESH_MS = 10_000;
 
 /** Reads the PersistentVolumes of one cluster by name; there may be too many to watch. */
@@ -46,7 +48,8 @@ export class VolumeAffinities {
     this.#hasUnread = false;
     const readOne = async ({ metadata, spec }: V1PersistentVolumeClaim) => {
       const [uid, name] = [metadata?.uid ?? '', spec?.volumeName];
-      // A rebuild keeps a claim before it removes the member, which may still be in use then.
+      // A rebuild retains a claim before it removes the member, so such a claim may still be in
+      // use.
       const isKept = metadata?.annotations?.[annotationKeys.keptUntil] !== undefined;
       if (!name || (metadata?.labels?.[labelKeys.retained] === 'true' && !isKept)) return [];
       const terms = await this.#client
