@@ -29,7 +29,10 @@ export async function addressConflict(
   return undefined;
 }
 
-/** The same for one port. If the system does not name the listener, it may be `leftover`. */
+/**
+ * Like `addressConflict`, for one port. If the system does not name the listener, it is assumed to
+ * be `leftover`, if that is given.
+ */
 export async function portConflict(
   memberName: string,
   url: string,
@@ -48,7 +51,7 @@ export async function portConflict(
 /** Whether the port is free right now; another process may still take it afterwards. */
 async function isFree(host: string, port: number): Promise<boolean> {
   if (!(await canListen(host, port))) return false;
-  // macOS and BSD allow a listener on one address beside another on all addresses.
+  // macOS and BSD allow a listener on one address beside another listener on all addresses.
   return process.platform === 'linux' || !(await canConnect(host, port));
 }
 

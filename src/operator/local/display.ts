@@ -14,7 +14,7 @@ export interface Display {
 
 const SEE_BELOW = 'see below';
 const HEADINGS = ['MEMBER', 'ROLE', 'PID', 'REVISION', 'TERM'];
-/** A narrow terminal loses the columns between these and the health, the last one first. */
+/** A narrow terminal keeps this many columns and the health. It drops the others from the right. */
 const COLUMNS_MIN = 2;
 
 /** On a terminal the table stays below the events; elsewhere it is printed when a member changed. */

@@ -51,8 +51,8 @@ function dirOf(argv: readonly string[]): string | undefined {
 type Outcome = { readonly exitCode: number; readonly message: string };
 
 /**
- * Stops only the `etcd-ts up` that holds the directory. The lock proves that one is running, and
- * the status file identifies it by process id and start time.
+ * Stops only the `etcd-ts up` that holds the directory. The lock proves that it is running, and the
+ * status file identifies it by process id and start time.
  */
 async function stopRun(dir: string): Promise<Outcome> {
   if (!existsSync(join(dir, 'up.lock'))) return { exitCode: 0, message: `nothing runs in ${dir}` };

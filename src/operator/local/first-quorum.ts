@@ -18,7 +18,7 @@ export class FirstQuorum {
 
   /** Returns the status to display. */
   shown(status: EtcdClusterStatus, hasFailed: boolean, nowMs: number): EtcdClusterStatus {
-    // A member may get ready between its report and its probe.
+    // A member may become ready between its report and its probe.
     const isUnseen = conditionIn(status, 'Available')?.status === 'Unknown';
     const phase = isUnseen ? 'QuorumLost' : status.phase;
     if (phase !== 'QuorumLost' && phase !== 'Creating') this.#hasBeen = true;

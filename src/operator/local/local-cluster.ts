@@ -131,7 +131,7 @@ export class LocalCluster implements Platform {
 
   /**
    * Starts the members of an earlier run. A formed cluster is never bootstrapped again: two members
-   * with emptied disks could form a quorum before the one with the data answers.
+   * with emptied disks could form a quorum before the member with the data answers.
    */
   start(): void {
     if (this.#hasFormed) this.#settle(this.#plans.map(({ name }) => name));
@@ -253,7 +253,8 @@ export class LocalCluster implements Platform {
     });
     const targets = pods.flatMap(({ memberName, uid: podUid, container }) => {
       const plan = this.#planOf(memberName);
-      // A dead pod keeps its stream: the break and the refused reconnect are the evidence.
+      // A dead process keeps its stream, because the break and the refused reconnect are the
+      // evidence for a failover.
       if (plan === undefined || container.state === 'waiting') return [];
       const isSecured = dialsTls(this.#options.cluster(), plan.tls?.client);
       const endpoint = isSecured ? securedUrl(plan.clientUrl) : plan.clientUrl;
@@ -312,7 +313,8 @@ export class LocalCluster implements Platform {
         return this.#changePlans([action.memberName], () => ({ volumeId: action.volumeId }));
       case 'save-backup': {
         const endpoints = this.#plans.map(({ clientUrl }) => clientUrl);
-        // It logs in as root, so it uses the default TLS, which a person is not told to use.
+        // The backup logs in as root, so it uses the default TLS, although a person is not told to
+        // use it.
         const cluster = withRecordedTls({ ...this.#options.cluster(), status: this.#state.status });
         return this.#backup.save(action, this.#accessTo(cluster) ?? { endpoints });
       }
@@ -360,7 +362,9 @@ export class LocalCluster implements Platform {
     this.#save({ objects: [...others, remembered] });
   }
 
-  /** A founding member may start on data placed there for it; a joining or restored one may not. */
+  /**
+   * A founder may start on data that was placed there for it. A joining or restored member may not.
+   */
   #ensureVolume({ memberName, replaces }: VolumePlan): void {
     const isGiven = !this.#hasFormed && bootstrapSource(this.#cluster) === undefined;
     const aside = this.#volumes.ensure(memberName, isGiven ? 'as-found' : 'empty', replaces);
@@ -511,7 +515,10 @@ function observedWorkload({ uid, plan }: LocalWorkload): ObservedWorkload {
   };
 }
 
-/** Any page in a browser can reach loopback. The manifest's options come later, and win. */
+/**
+ * Limits origins and hosts, because any page in a browser can reach loopback. The manifest's
+ * options come later, and so take precedence.
+ */
 function browserFlags({ clientUrl }: MemberPlan): readonly string[] {
   return [`--cors=${new URL(clientUrl).origin}`, '--host-whitelist=localhost,127.0.0.1,::1'];
 }

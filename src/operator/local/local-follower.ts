@@ -13,7 +13,7 @@ import { Supervisor, type SupervisorOptions } from './supervisor.ts';
 
 type Options = SupervisorOptions & { readonly dir: string; readonly program: readonly string[] };
 
-/** No member has this name, which has no ordinal. */
+/** No member can have this name, because it has no ordinal. */
 const name = 'follower';
 
 /** Runs a replica's follower as a process, in place of a Deployment. The next run starts it anew. */

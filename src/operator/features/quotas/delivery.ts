@@ -24,14 +24,20 @@ import { quotaConfigMapName, quotaFileName } from '../../resources/quota-file.ts
 import { deliveryOf } from '../tls/delivery.ts';
 import { declaredQuotas, quoted } from './usage.ts';
 
-/** No operation waits for this, and Ready stays true: a member runs well without its quotas. */
+/**
+ * No operation waits for this step, and Ready stays true, because a member runs well without its
+ * quotas.
+ */
 export const deliverQuotas = subReconciler({ isUnreported: true }, (input) => {
   if (input.observed.quotas?.configMap !== 'read') return proceed;
   const written = writeConfigMap(input);
   return written.then === 'continue' ? act('ApplyingServices', promptKubelets(input)) : written;
 });
 
-/** After the last quota the ConfigMap stays, with an empty list, until the cluster is deleted. */
+/**
+ * When the last quota is removed, the ConfigMap stays with an empty list until the cluster is
+ * deleted.
+ */
 function writeConfigMap(input: PlanInput): Decision {
   const { cluster, observed } = input;
   const declared = declaredQuotas(cluster);
@@ -64,7 +70,10 @@ function fileText(quotas: readonly PrefixQuota[]): string {
   return `{"quotas": [${lines.join(',')}\n]}\n`;
 }
 
-/** A full tenant waits for its larger size, and a kubelet takes up to 90 s by itself. */
+/**
+ * Prompts the kubelets to refresh the file. A tenant at its quota is waiting for the larger size,
+ * and a kubelet takes up to 90 s by itself.
+ */
 function promptKubelets(input: PlanInput): readonly Action[] {
   const { observed, nowMs } = input;
   const pending = pendingOf(input);
@@ -80,7 +89,7 @@ export function syncMsOf({ settings }: StepInput): number {
   return settings.secretSyncMs ?? defaultWaits.secretSyncMs;
 }
 
-/** The members that have other quotas than the spec. The time counts from its last change. */
+/** The members whose quotas differ from the spec's. `since` counts from the spec's last change. */
 export const pendingOf = oncePer((input: StepInput): QuotasStatus['pending'] => {
   const { cluster, observed, nowMs } = input;
   const declared = declaredQuotas(cluster);

@@ -12,10 +12,16 @@ import { quotasIo } from './io/quotas-io.ts';
 import { declaredQuotas, hasQuotas, usagesOf, usedShareOf } from './usage.ts';
 import { quotaWarnings } from './warnings.ts';
 
-/** A write of earlier quotas that has timed out may still land, so the ConfigMap is read this long. */
+/**
+ * A write of earlier quotas that has timed out may still arrive, so the ConfigMap is read for this
+ * long after the last quota is removed.
+ */
 const lateWriteMs = 120_000;
 
-/** The status is stored before the ConfigMap, so after a crash it says that there may be one. */
+/**
+ * The status is written before the ConfigMap, so after a crash the status says that a ConfigMap may
+ * exist.
+ */
 const report: Reporter = (input, _, soFar) => {
   const { cluster, nowMs } = input;
   if (!hasQuotas(cluster)) return {};

@@ -6,7 +6,7 @@ import { quoted, usagesOf } from './usage.ts';
 
 const largestMax = 3;
 
-/** A sentence that names the largest declared prefixes; none without counts. */
+/** A sentence that names the largest declared prefixes. There is none if no prefix was counted. */
 export function largestPrefixes(input: StepInput): readonly string[] {
   const bytesOf = ({ usedBytes = 0, historyBytes = 0 }: PrefixUsage) => usedBytes + historyBytes;
   const named = usagesOf(input)

@@ -1,4 +1,7 @@
-/** Members refuse a prefix whose history fills the store, until a compaction removes that. */
+/**
+ * Members refuse writes to a prefix whose history fills the store, until a compaction removes that
+ * history.
+ */
 import type { QuotasStatus } from '../../api/cluster/quotas.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
@@ -7,12 +10,16 @@ import { type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 import { commonRevision, compactIfAsked } from '../maintenance/reclaim-space.ts';
 import { usagesOf } from './usage.ts';
 
-/** A person may have compacted to the named revision, unseen between two limits. */
+/**
+ * A suggested revision is replaced after this time. A person may have compacted to it, and the
+ * limit may have been reached again before the operator noticed.
+ */
 const namedMsMax = 600_000;
 
 /**
- * The revision at which the limit was first seen. It stands still although other tenants write, so
- * the suggested command does too, and their watchers have passed it when it is compacted.
+ * The revision to compact to, which is the revision at which the limit was first seen. It does not
+ * move although other tenants write. So the suggested command stays the same, and the other
+ * tenants' watchers have passed that revision when it is compacted.
  */
 export function compactionOf(input: PlanInput): QuotasStatus['compaction'] {
   const { cluster, state, nowMs } = input;
@@ -26,7 +33,10 @@ export function compactionOf(input: PlanInput): QuotasStatus['compaction'] {
   return isKept ? before : { revision, time: isoSeconds(nowMs) };
 }
 
-/** The limit prevents the alarm NOSPACE, at which `Remediate` would compact otherwise. */
+/**
+ * `Remediate` normally compacts at the alarm NOSPACE. The history limit prevents that alarm, so it
+ * compacts at the limit too.
+ */
 export const compactHistory = subReconciler(
   { needs: ['quorum', 'login'], isUnreported: true },
   (input) => {

@@ -8,16 +8,16 @@ declare module '../../core/observed.ts' {
 }
 
 export type ObservedQuotas = {
-  /** A ConfigMap of this cluster is among `objects`. */
+  /** If the ConfigMap belongs to this cluster, it is among `Observed.objects`. */
   readonly configMap: 'read' | 'foreign' | 'unread';
-  /** Of the voters that have answered, the leader first. */
+  /** The quotas of the voters that have answered, the leader first. */
   readonly members: readonly MemberQuotas[];
 };
 
 export type MemberQuotas = {
   readonly name: string;
-  /** Undefined if its program has no quotas. */
+  /** Undefined if the member's release does not support quotas. */
   readonly usages: readonly PrefixUsage[] | undefined;
-  /** Why it has kept the last good file; '' if it has not. */
+  /** Why the member has refused the quota file and kept the last good file; '' if it has not. */
   readonly fileError: string;
 };

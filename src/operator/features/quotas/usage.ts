@@ -6,12 +6,12 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { StepInput } from '../../core/step.ts';
 import { oncePer } from '../../resources/memoize.ts';
 
-/** The status outlasts the spec's quotas until their file is empty. */
+/** The status keeps its quotas after the spec has dropped them, until the quota file is empty. */
 export function hasQuotas({ spec, status }: EtcdCluster): boolean {
   return (spec.quotas ?? []).length > 0 || status?.quotas !== undefined;
 }
 
-/** Those that break a rule are left out, so that a mistake costs no other tenant its quota. */
+/** Quotas that break a rule are left out, so that one mistake costs no other tenant its quota. */
 export const declaredQuotas = oncePer(({ spec }: EtcdCluster): readonly PrefixQuota[] =>
   usableQuotas(inBytes(spec.quotas)),
 );
@@ -31,8 +31,9 @@ export function readUsage(counted: Counted): PrefixUsage {
 }
 
 /**
- * The leader's counts. Each member limits history by its own store, so any member's limit shows.
- * While none answers, and in a forecast, the last counts stand beside the declared sizes.
+ * The usage as the leader counts it. Each member limits history by its own store, so a prefix
+ * counts as limited if any member limits it. While no member answers, and in a forecast, the last
+ * counts are shown with the declared sizes.
  */
 export const usagesOf = oncePer(({ cluster, observed }: StepInput): readonly PrefixUsage[] => {
   const { members = [] } = observed.quotas ?? {};

@@ -1,4 +1,7 @@
-/** The texts have no figure that moves with writes, because each new text is an event. */
+/**
+ * The warnings about quotas. Their texts have no figure that changes with writes, because each new
+ * text causes an event.
+ */
 import { nearlyFullShare } from '../../../base/reports/fullness.ts';
 import { byPrefix } from '../../../base/reports/prefix-quotas.ts';
 import { binaryBytes } from '../../../base/text/human-bytes.ts';
@@ -19,7 +22,7 @@ import { compactionOf } from './history.ts';
 import { declaredQuotas, quoted, usagesOf, usedShareOf } from './usage.ts';
 import { wideRoles } from './wide-roles.ts';
 
-/** One warning covers all prefixes in a state, and names this many. */
+/** One warning covers all prefixes in the same state, and names at most this many. */
 const namedMax = 5;
 
 export function quotaWarnings(input: PlanInput): readonly Warning[] {
@@ -94,7 +97,9 @@ function limitedHistory(input: PlanInput): readonly Warning[] {
   return [{ reason: 'PrefixHistoryLimited', message: problem, remedies: [compacting] }];
 }
 
-/** The other half is for history, and for the keys outside the prefixes. */
+/**
+ * The sizes may take half of the backend quota. The other half is for history and for other keys.
+ */
 function overcommitted(input: PlanInput): readonly Warning[] {
   const total = declaredQuotas(input.cluster).reduce((sum, one) => sum + one.sizeBytes, 0);
   const quotas = input.state.members.flatMap(({ report }) =>

@@ -1,4 +1,4 @@
-/** Finds the roles that open several tenants' prefixes, as a rule by mistake. */
+/** Finds the roles that open the prefixes of several tenants, which is usually a mistake. */
 import { type Warning, warn } from '../../api/cluster/warnings.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { declaredQuotas, quoted } from './usage.ts';
@@ -6,8 +6,9 @@ import { declaredQuotas, quoted } from './usage.ts';
 const namedMax = 5;
 
 /**
- * One tenant may have several quotas below its prefix, so covering two is not enough. The role's
- * prefix must also be `/`, lack its slash, or cover two that other roles have as their own.
+ * One tenant may have several quotas below its prefix, so it is not enough that a role covers two
+ * quotas. The role's prefix must also be `/`, or lack its final slash, or cover two prefixes that
+ * other roles grant exactly.
  */
 export function wideRoles({ cluster, observed }: PlanInput): readonly Warning[] {
   const declared = declaredQuotas(cluster).map(({ prefix }) => prefix);

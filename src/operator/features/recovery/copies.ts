@@ -10,8 +10,8 @@ import type { PlanInput } from '../../core/step.ts';
 import type { LostQuorum } from './lost-quorum.ts';
 
 /**
- * The recommended copy comes first. Only statuses are read, so no destination can delay a recovery.
- * A replica gets what it lacks from its source, and is not ranked against backups.
+ * The recommended copy comes first. Only statuses are read, so that a slow destination cannot delay
+ * a recovery. A replica gets what it lacks from its source, and is not ranked against backups.
  */
 export function copiesOf(input: PlanInput, { best, others }: LostQuorum): DataCopy[] {
   const { cluster, state, settings } = input;
@@ -34,7 +34,10 @@ export function copiesOf(input: PlanInput, { best, others }: LostQuorum): DataCo
   ];
 }
 
-/** A recovery also applies the end of the survivor's log, where each entry may be one revision. */
+/**
+ * The highest revision that a recovery may reach. It also applies the end of the survivor's log,
+ * where each entry may add one revision.
+ */
 function reachOf(input: PlanInput, survivor: MemberState | undefined): number {
   const hole = survivor && logHoleOf(input, survivor);
   if (hole !== undefined) return hole.revision + hole.index - hole.appliedIndex;
@@ -42,7 +45,10 @@ function reachOf(input: PlanInput, survivor: MemberState | undefined): number {
   return revision + Math.max(0, (survivor?.logEnd?.index ?? 0) - raftAppliedIndex);
 }
 
-/** A member knows no time of its last write, so this is when it stopped being ready, or now. */
+/**
+ * A member does not know the time of its last write. The copy's time is therefore when the member
+ * stopped being ready, or else now.
+ */
 function memberCopy(input: PlanInput, member: MemberState): DataCopy {
   const [{ cluster, nowMs }, { name, report }] = [input, member];
   const { members = [], recovery } = cluster.status ?? {};

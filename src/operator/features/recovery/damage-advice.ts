@@ -9,7 +9,7 @@ import { reseedRemedy, restoreSuggestions } from '../../core/restore-advice.ts';
 import { isInMemory, isLost, type MemberState } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 
-/** The volumes of members that were replaced for a finding. */
+/** The retained volumes of members that were replaced because of a damaged store. */
 export function keptVolumes({ observed }: PlanInput): readonly ObservedVolume[] {
   return observed.volumes.filter((one) => one.isRetained && one.damage && one.state !== 'deleting');
 }
@@ -28,8 +28,8 @@ export function keptVolumeRemedy(
 }
 
 /**
- * Undefined while any voter may have an undamaged store. It needs no quorum, so the steps stay in
- * the status while a person takes them.
+ * The advice if every remaining store is damaged. Undefined while any voter may have an undamaged
+ * store. It needs no quorum, so the steps stay in the status while a person takes them.
  */
 export function lastCopyAdvice(input: PlanInput): Cause | undefined {
   const { cluster, state } = input;
@@ -40,7 +40,8 @@ export function lastCopyAdvice(input: PlanInput): Cause | undefined {
   if (first === undefined || !left.every(({ damage }) => damage)) return undefined;
   const names = left.map(({ name }) => name).join(', ');
   const isAlike = left.length > 1 && left.every(({ damage }) => damage === first.damage);
-  // This problem hides that of the pod, and the first step of a salvage copies the pod.
+  // The damage would otherwise hide that the pod is refused, and the first step of a salvage copies
+  // the pod.
   const refusal = first.workload?.refusal;
   const message =
     `no member has an undamaged store, so none is replaced (${names}). ` +
@@ -64,7 +65,9 @@ export function withSalvage(input: PlanInput, loss: Cause | undefined): Cause | 
   return { ...loss, remedies: [...(loss.remedies ?? []), ...steps] };
 }
 
-/** A salvaged store differs from the others, so the quorum is then recovered from it alone. */
+/**
+ * A salvaged store differs from the other stores, so the quorum is then recovered from it alone.
+ */
 function salvageSteps(
   input: PlanInput,
   member: MemberState,

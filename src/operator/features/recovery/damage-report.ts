@@ -1,4 +1,6 @@
-/** Names the damaged stores in the status and in events: those of members, and the kept ones. */
+/**
+ * Names the damaged stores in the status and in events, both of members and on retained volumes.
+ */
 
 import type { Warning } from '../../api/cluster/warnings.ts';
 import { event } from '../../core/action.ts';
@@ -14,7 +16,8 @@ export const reportDamage: Reporter = (input) => {
       : [{ member, finding, message: `${member} has a damaged store: ${finding}` }],
   );
   const kept = keptVolumes(input);
-  // Only a quorum can tell that a member has left, but a restore ends all of them.
+  // Only a quorum can tell that a member has left, so findings are kept without a quorum. A restore
+  // is the exception, because it ends all members.
   const mayReturn = state.list === undefined && formedClusterId(cluster) !== '';
   const unseen = cluster.status?.damagedStores?.filter(
     ({ member, keptVolume }) =>

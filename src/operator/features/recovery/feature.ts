@@ -72,7 +72,7 @@ const awaitSurvivors = requester({ order: 'Health' }, (input) =>
   awaitQuorum.plan(input).map((one) => ({ ...one, remedy: silenceAdvice(input)?.remedies?.[0] })),
 );
 
-/** Advice for a lost quorum whose verdict waits for a silent member. */
+/** Advice for a lost quorum that cannot be recovered yet, because a silent member may have data. */
 function silenceAdvice(input: PlanInput): Cause | undefined {
   const { cluster, state } = input;
   const [silent] = unresponsiveMembers(state, cluster);
@@ -163,7 +163,7 @@ function lossAdvice(input: PlanInput, loss: QuorumLossStatus): Cause {
   return withRemedies(lost(left + stale), ...waysBack(input, loss, rest));
 }
 
-/** The way that loses least comes first. */
+/** The ways to get the cluster back. The way that loses the least data comes first. */
 function waysBack({ cluster, settings }: PlanInput, loss: QuorumLossStatus, rest: string) {
   const confirm = (code: string) => settings.advice.annotate(cluster, recoverAnnotation, code);
   const newer = newerBackupOf(loss);
@@ -182,7 +182,7 @@ function waysBack({ cluster, settings }: PlanInput, loss: QuorumLossStatus, rest
 /** What the backup still holds after a recovery from an older copy. */
 function backedUpWrites({ backedUpRevision: revision }: DataLossStatus): string {
   if (revision === undefined) return 'and there may have been none';
-  // The recovered cluster begins a history of its own, so `--latest` no longer leads there.
+  // The recovered cluster begins its own history, so `--latest` no longer reaches those writes.
   return (
     `but the backups still hold the writes up to revision ${revision}. With --to-revision ${revision}, ` +
     '"kubectl etcd restore" takes the whole cluster there, and "kubectl etcd rewind" one prefix'

@@ -1,12 +1,15 @@
 /**
- * A member whose log has a hole cannot start, but a recovery can cut the log there. Its last log
- * line says what that would keep, so it counts as a copy of the data.
+ * A member whose log has a hole cannot start, but a recovery can cut the log at the hole. The
+ * member's last output says what that would keep, so the member counts as a copy of the data.
  */
 import { hasNoUsableMember, logHoleOf } from '../../core/lost-data.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { compareLogs, type LostQuorum } from './lost-quorum.ts';
 
-/** `quorum` is what the members that answer show. One of them wins among logs of equal length. */
+/**
+ * `quorum` is derived from the members that answer. If logs are equally long, a member that answers
+ * is preferred.
+ */
 export function withLogHoles(
   input: PlanInput,
   quorum: LostQuorum | undefined,

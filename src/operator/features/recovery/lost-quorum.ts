@@ -9,7 +9,7 @@ import { numerically } from '../../resources/names.ts';
 export type LostQuorum = {
   readonly voterCount: number;
   readonly lost: readonly string[];
-  /** The member with the most advanced log; among equals, one without a finding. */
+  /** The member with the most advanced log. Among equal logs, an undamaged member is preferred. */
   readonly best: string;
   /** The end of that log, which identifies this loss: no later log of the cluster ends there. */
   readonly logEnd: LogEnd;
@@ -29,7 +29,7 @@ export function lostQuorumOf(state: ClusterState, cluster: EtcdCluster): LostQuo
   return found?.silent.length === 0 ? found.quorum : undefined;
 }
 
-/** Members that prevent the verdict because they may have data and do not answer. */
+/** The members that may have data and do not answer, so that the quorum cannot be declared lost. */
 export function unresponsiveMembers(
   state: ClusterState,
   cluster: EtcdCluster,
@@ -71,13 +71,14 @@ function assess(state: ClusterState, cluster: EtcdCluster) {
     revision: best.member.report?.revision ?? 0,
     others: living.filter((one) => one !== best).map(({ member }) => member.name),
   };
-  // Retaining its volume is how a silent member is given up, so such a member holds nothing back.
+  // A person gives a silent member up by retaining its volume, so such a member is not waited for.
   return { quorum, silent: silent.filter(({ volume }) => !volume?.isRetained) };
 }
 
 /**
- * Whether the quorum may return because the list is behind. The status shows that where it has seen
- * a lost voter leave, or a silent member vote. A guessed list may lack either change unseen.
+ * Whether the quorum may still return because the survivors' member list is outdated. The status
+ * shows that if it has seen a lost voter leave, or a silent member become a voter. A guessed list
+ * may lack either change even if the status has not seen it.
  */
 function mayCompleteQuorum(
   silent: readonly MemberState[],
@@ -91,7 +92,7 @@ function mayCompleteQuorum(
     ({ entry }) => !recorded.some(({ id }) => id === entry.id.toString(16)),
   );
   const awaited = silent.filter((one) => !exitsAsRemoved(one));
-  // Without a quorum no learner is started, so one that has no workload brings nothing back.
+  // No learner is started without a quorum, so a learner without a workload cannot bring it back.
   const joined = awaited.filter(
     (one) => one.entry?.isLearner !== false && (one.workload ?? one.old),
   );
@@ -101,7 +102,8 @@ function mayCompleteQuorum(
   const alive = voters.length - lost.length;
   const isQuorumAfter = (promotions: number, removals: number): boolean =>
     alive + promotions >= quorumOf(voters.length + promotions - removals);
-  // Survivors that all answer may be cut off from each other, which only a guess cannot tell.
+  // Survivors that all answer may still be cut off from each other. With a guessed list, the
+  // operator cannot rule that out.
   const isVoterAway =
     awaited.some(({ entry }) => entry?.isLearner === false) ||
     (isGuessed && alive > 1 && lost.some(({ member }) => member === undefined));
@@ -111,9 +113,10 @@ function mayCompleteQuorum(
 }
 
 /**
- * The survivors and the status may both have missed a removal that the removed member knows of. It
- * exits at every start, so a quorum that counts on it would be awaited forever. A liveness probe
- * ends a server in the same way, so its data still counts, and only a person can give it up.
+ * Whether the member exits cleanly at every start, as a removed member does. The survivors and the
+ * status may both have missed that removal, and a quorum that counts on the member would be awaited
+ * forever. A liveness probe ends a server in the same way, so the member's data still counts, and
+ * only a person can give it up.
  */
 function exitsAsRemoved({ pod, verdict }: MemberState): boolean {
   return verdict.cause === 'Crash' && pod !== undefined && exitsCleanly(pod);

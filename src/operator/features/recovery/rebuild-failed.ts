@@ -13,7 +13,9 @@ import { isLost, type MemberState, managedMembers, voters } from '../../core/sta
 import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 import { heldForRepeats } from './replace-damaged.ts';
 
-/** Replaces a member whose data is lost or unusable by one with a new ID on a new disk. */
+/**
+ * Replaces a member whose data is lost or unusable with a member that has a new ID and a new disk.
+ */
 export const rebuildFailed = requester({ order: 'Data', needs: ['quorum'] }, (input) =>
   managedMembers(input.state).flatMap((member) => {
     const why = isLost(member) ? describeProblem(member) : lastingCrashOf(input, member);
@@ -29,9 +31,9 @@ export const deleteExpiredVolume = subReconciler(
   ({ cluster, observed, state, nowMs }) => {
     if (healthyCount(voters(state)) < Math.max(cluster.spec.size, voters(state).length))
       return proceed;
-    // It may be the only undamaged copy.
+    // While any member is damaged, the expired volume may be the only undamaged copy.
     if (state.members.some(({ damage }) => damage)) return proceed;
-    // A member that has returned before its removal votes on its kept claim.
+    // A member that has returned before its removal still votes on its retained claim.
     const expired = observed.volumes
       .filter(({ memberName }) => !state.list?.some(({ name }) => name === memberName))
       .find(
@@ -48,8 +50,8 @@ export const deleteExpiredVolume = subReconciler(
 );
 
 /**
- * Says so if a voter keeps crashing while all others are healthy on the same template. The cause is
- * then its data, volume or node, and the others hold all its data.
+ * Returns a reason if a voter keeps crashing while all other voters are healthy on the same
+ * template. The cause is then its data, volume or node, and the other voters hold all its data.
  */
 function lastingCrashOf({ state, nowMs }: PlanInput, member: MemberState): string | undefined {
   const { pod, workload, isLearner, isUpdated, verdict, report, old } = member;
@@ -57,7 +59,8 @@ function lastingCrashOf({ state, nowMs }: PlanInput, member: MemberState): strin
   if (!isRepairable || !pod || report || isLearner || !(old ?? isUpdated)) return undefined;
   // An old pod that crashes on fresh data would be retired and brought back without end.
   if (old && state.takeover === 'GivingBack') return undefined;
-  // A pod that is about to be restarted, as for a larger volume, says nothing about the next one.
+  // A pod that is about to be restarted, such as for a larger volume, says nothing about the next
+  // pod.
   if (!old && (!workload || awaitsRestart(pod, workload))) return undefined;
   const others = voters(state).filter((one) => one !== member);
   // The old members of a takeover say nothing about our template.

@@ -15,9 +15,9 @@ import { recoveryOf } from './recovery.ts';
 
 /**
  * Recovers a permanently lost quorum once that is confirmed. All other members stop, their volumes
- * are retained unchanged, and the survivor restarts as the only member; scaling then adds new ones.
- * This order ensures that no old member runs beside the new cluster, even after a crash. The status
- * says `Recovering` before the first action, and each pass resumes from what it sees.
+ * are retained unchanged, and the survivor restarts as the only member; scaling then adds new
+ * members. This order ensures that no old member runs beside the new cluster, even after a crash.
+ * The status says `Recovering` before the first action, and each pass resumes from what it sees.
  */
 export const recoverQuorum = phaseRequester(
   { kind: 'Recover', cause: 'QuorumLost', phase: 'Starting' },
@@ -58,7 +58,8 @@ export const recoverQuorum = phaseRequester(
       const permit = exempt('Recovery', workload);
       return act('RecoveringQuorum', [{ kind: 'ensure-member', member, permit }]);
     }
-    // A recovery needs a survivor that answers, so the rollout first updates one that is stuck.
+    // A recovery needs a survivor that answers, so the rollout first updates a survivor that is
+    // stuck.
     if (isRestartDue(input, survivor) && mayNeedNewTemplate(survivor)) return proceed;
     const why = isHealthy(survivor) ? '' : `: ${describeProblem(survivor)}`;
     return waitFor('RecoveringQuorum', `${name} is restarting as the only member${why}`);

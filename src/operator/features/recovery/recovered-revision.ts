@@ -1,4 +1,4 @@
-/** The survivor bumps its revision by itself. */
+/** The revision after a recovery. The survivor bumps its revision by itself. */
 
 import { revisionBump } from '../../../base/revision-bump.ts';
 import type { DataLossStatus, QuorumLossStatus } from '../../api/cluster/recovery.ts';
@@ -11,15 +11,18 @@ function isBumpAhead(revision: number, other: number): boolean {
 }
 
 /**
- * A survivor that has missed an earlier bump, as on a reverted volume, must count from the
- * cluster's revision.
+ * A survivor that has missed an earlier bump, such as on a reverted volume, must count its bump
+ * from the cluster's highest revision.
  */
 export function bumpFromOf(input: PlanInput, loss: QuorumLossStatus): number | undefined {
   const { highestRevision = 0 } = input.cluster.status ?? {};
   return isBumpAhead(highestRevision, loss.revision) ? highestRevision : undefined;
 }
 
-/** What a finished recovery means for clients. The revision tells, whatever the image's tag was. */
+/**
+ * What a finished recovery means for clients. The revision shows whether there was a bump, whatever
+ * the image's tag was.
+ */
 export function clientNotice({ cluster, state }: PlanInput, loss: DataLossStatus): string {
   if (isReplica(cluster))
     return 'A replica keeps its revision, and gets those writes from its source again';

@@ -45,8 +45,8 @@ export function recoveryOf(input: PlanInput): Recovery | undefined {
     before?.confirmation === confirmation
       ? before
       : { ...remainsOf(quorum, state), confirmation, since, phase: 'WaitingForConfirmation' };
-  // A stream may report its last changes only after the loss. An operator that has just started
-  // has not listed the backups yet, so it begins no recovery that a newer one might rule out.
+  // A stream may report its last changes only after the loss. An operator that has just started has
+  // not listed the backups yet, so it begins no recovery that a newer backup might rule out.
   const { backups, isListingBackups } = input.observed;
   const isKnown = backups !== undefined || seen.copies === undefined;
   const copies = isKnown ? copiesOf(input, quorum) : seen.copies;
@@ -71,7 +71,8 @@ function remainsOf(quorum: LostQuorum, { members }: ClusterState) {
 }
 
 /**
- * A short confirmation code. It is never valid twice, since a recovered log grows past this end.
+ * A short confirmation code. It is never valid twice, because the log grows past `logEnd` after a
+ * recovery.
  */
 function confirmationOf({ cluster }: StepInput, { best, logEnd }: LostQuorum): string {
   const { metadata, status } = cluster;
@@ -102,7 +103,7 @@ function isWanted(input: PlanInput, loss: QuorumLossStatus): boolean {
 function hasSurvivor({ members }: ClusterState, loss: QuorumLossStatus): boolean {
   const survivor = members.find(({ name }) => name === loss.survivor);
   if (survivor === undefined) return false;
-  // A member with a hole counts as lost until it has restarted.
+  // A member with a hole in its log counts as lost until it has restarted.
   const mayBeCut = loss.hasLogHole === true && survivor.verdict.problem?.kind === 'DataDamaged';
   return !isLost(survivor) || mayBeCut;
 }
@@ -114,8 +115,9 @@ function hasSameHole(input: PlanInput, { survivor, raftIndex }: QuorumLossStatus
 }
 
 /**
- * A learner behind a closed peer port gives no member list, and a guessed one lacks the lost
- * members once they have stopped. Only the survivor's log then shows the loss.
+ * Whether the survivor's log still ends where it did, for the cases in which no member list shows
+ * the loss. A learner behind a closed peer port gives no list, and a guessed list lacks the lost
+ * members once they have stopped.
  */
 function isUnchangedWithoutList(state: ClusterState, loss: QuorumLossStatus): boolean {
   const { report, logEnd } = state.members.find(({ name }) => name === loss.survivor) ?? {};

@@ -24,18 +24,24 @@ import { isDown } from '../../core/verdict.ts';
 import { keptVolumeRemedy, keptVolumes, lastCopyAdvice } from './damage-advice.ts';
 
 const cause = 'Damaged';
-/** A bad node or a bug may damage every new member too. The replacements then stop here. */
+/**
+ * A bad node or a bug may damage every new member too. Replacing stops after this many damaged
+ * volumes.
+ */
 const KEPT_VOLUMES_MAX = 3;
-/** Memory leaves no volumes to count, so a new member must have lasted this long instead. */
+/**
+ * In-memory members leave no volumes to count, so a member is replaced only if it has lasted this
+ * long.
+ */
 const LASTED_MS_MIN = 3_600_000;
 
-/** One member at a time: a learner, which holds the place of any successor, and then a voter. */
+/** Replaces one member at a time. A learner goes first, because it blocks any successor. */
 export const replaceDamaged = requester({ order: 'Data', needs: ['quorum'] }, (input) => {
   const { cluster, state } = input;
   const damaged = ownMembers(state).filter(
     (one) => one.damage && !isLost(one) && !cluster.status?.fencedMembers?.includes(one.name),
   );
-  // A voter with a second problem goes first, because the others wait for its health.
+  // A voter with a second problem goes before other voters, because they wait for its health.
   const member = firstBy(damaged, (one) => (one.isLearner ? 2 : Number(!isOnlyDamaged(one))));
   if (member === undefined) return [];
   const lastCopy = lastCopyAdvice(input);
@@ -47,17 +53,19 @@ export const replaceDamaged = requester({ order: 'Data', needs: ['quorum'] }, (i
 
 function replaceVoter(input: PlanInput, member: MemberState, why: string): OperationRequest {
   const { cluster, state } = input;
-  // It goes before a canary or a takeover, which would wait for this member's health.
+  // This rank is above a canary and a takeover, which would otherwise wait for this member's
+  // health.
   const exchange = { kind: 'Replace', cause, rank: 'Rebuild' } as const;
   const hasSuccessor = !isMoving(state.takeover) && ownMembers(state).length > cluster.spec.size;
   const held = hasSuccessor
     ? undefined
     : (heldForOthers(input, member) ?? heldForRepeats(input, member));
   if (held) return held;
-  // It has no vote to keep, and etcd adds no member beside it.
+  // A member that is down is removed first: it has no vote to keep, and etcd adds no member while a
+  // voter is down.
   if (member.verdict.state === 'Down' && isDown(input, member))
     return rebuildMember(input, member, cause, why);
-  // A takeover adds the members itself, and only once one is missing.
+  // A takeover adds the members itself, and only once a member is missing.
   if (isMoving(state.takeover)) {
     const isShort = voters(state).length < cluster.spec.size;
     const wait = blockedBy(
@@ -67,14 +75,18 @@ function replaceVoter(input: PlanInput, member: MemberState, why: string): Opera
     return isShort ? waiting(member, wait) : rebuildMember(input, member, cause, why);
   }
   const request = replaceMember(input, member, { ...exchange, why });
-  // The successor gets the leader's snapshot. A damaged leader usually hands over by itself.
+  // The successor gets the leader's snapshot, so the leader must be undamaged. A damaged leader
+  // usually transfers the leadership by itself.
   const isLedByDamaged = state.leader?.damage && hasUndamagedVoter(state.members);
   return isLedByDamaged && !state.isLoginRefused
     ? { ...request, outcome: planLeaderTransfer(state, state.leader, 'ReplacingMember') }
     : request;
 }
 
-/** Other damaged voters hold nothing up: each is replaced in its turn, from an undamaged one. */
+/**
+ * Waits for other unhealthy voters. A voter that is only damaged holds nothing up, because each is
+ * replaced in its turn, from an undamaged voter.
+ */
 function heldForOthers({ state }: PlanInput, member: MemberState): OperationRequest | undefined {
   const ill = voters(state).find((one) => one !== member && !isHealthy(one) && !isOnlyDamaged(one));
   const message = ill && `the damaged ${member.name} is replaced after ${withReason(ill)}`;
@@ -108,11 +120,12 @@ export function heldForRepeats(
   };
   const remedy = kept.length > 0 ? keptVolumeRemedy(input, kept) : request;
   const held = waiting(member, withRemedies(failure, remedy));
-  // As surplus the learner would leave, and make room for the next one.
+  // Without `needsSuccessor`, scaling would remove the learner as surplus, and add the next
+  // learner.
   return member.isLearner ? { ...held, needsSuccessor: true } : held;
 }
 
-/** A failure comes before the waits that follow from it. Requests that can act overtake both. */
+/** A failure ranks above the waits that follow from it. Requests that can act overtake both. */
 function waiting(member: MemberState, outcome: StepOutcome): OperationRequest {
   return {
     kind: 'Repair',

@@ -52,7 +52,10 @@ function stopped(input: PlanInput, reason: string, why: string): Cause {
   return withRemedies({ reason: 'ReplicaStopped', message }, ...stopRemedies(input, reason));
 }
 
-/** A follower that restarts or changes members has trouble for a moment, so only a lag counts. */
+/**
+ * A follower that restarts or switches members fails for a moment, so trouble counts only once the
+ * replica lags.
+ */
 function troubleOf(input: PlanInput, record: ReplicaRecord): Cause | undefined {
   const { observed } = input;
   const nowMs = Math.max(input.nowMs, record.reportClockMs ?? 0);
@@ -69,7 +72,8 @@ function troubleOf(input: PlanInput, record: ReplicaRecord): Cause | undefined {
   const told = [follower?.report, isHeard ? record : undefined].find((one) => one?.problem);
   if (told !== undefined) {
     const { problem, problemReason = '' } = told;
-    // The follower's own words give the advice for a replica without an operator.
+    // The follower's own message is replaced, because its advice is for a replica without an
+    // operator.
     const other = `the source was cluster ${record.sourceId}, but another one answers at its endpoints, and nothing is copied`;
     const cause: Cause =
       problemReason === 'OtherCluster'

@@ -42,7 +42,8 @@ function statusOf(input: PlanInput): ReplicaStatus | undefined {
   if (role === 'Promoted') {
     const done = seen?.record?.promotion;
     const promotion = done ? promotionOf(done) : before?.promotion;
-    // The follower forgets it at a restart. It is over once the spec no longer names the source.
+    // The follower forgets a late write when it restarts, so the status keeps it until the spec no
+    // longer names the source.
     const latePutRevision =
       input.cluster.spec.replica &&
       (before?.latePutRevision ?? input.observed.follower?.report?.latePutRevision);
@@ -63,7 +64,8 @@ function statusOf(input: PlanInput): ReplicaStatus | undefined {
 
 function figuresOf({ nowMs }: PlanInput, { revision }: ObservedRole, record: ReplicaRecord) {
   const { sourceRevision, completeMs, reportClockMs = 0, verified, stop } = record;
-  // The follower confirms the time about once a second, so less than three is no lag.
+  // The follower confirms the time about once a second, so less than three seconds counts as no
+  // lag.
   const seconds = Math.floor((Math.max(nowMs, reportClockMs) - completeMs) / 1_000);
   return {
     revision,
@@ -97,7 +99,7 @@ function warningsOf(input: PlanInput, status: ReplicaStatus): readonly Warning[]
   return [...flagWarnings(input), { reason: 'PromotionForOtherCluster', message }];
 }
 
-/** About the former source of a promoted cluster. */
+/** The warnings about the former source of a promoted cluster. */
 function sourceWarnings(
   { cluster, observed: { follower }, settings }: PlanInput,
   { latePutRevision, sourceClusterID }: ReplicaStatus,
@@ -139,7 +141,9 @@ function notInSpec(input: PlanInput, clusterID: string): Warning {
   return { reason: 'PromotionNotInSpec', message, remedies: [record, reseed] };
 }
 
-/** It stays as it is while no member answers. */
+/**
+ * Warns of flags that differ from the source's. The warning stays as it is while no member answers.
+ */
 function flagWarnings(input: PlanInput): readonly Warning[] {
   const { cluster, settings } = input;
   const reason = 'FlagsUnlikeSource';
@@ -162,7 +166,7 @@ export const replica: Feature = {
   requests: [promote, refuseForReplica],
   blocker: { plan: failedSeed },
   reports: [report],
-  // No stream tells of a follower that fails, or of writes at its former source.
+  // No stream reports a failing follower, or writes at the former source, so the cluster is polled.
   polls: ({ observed }) => observed.follower !== undefined,
   io: replicaIo,
 };

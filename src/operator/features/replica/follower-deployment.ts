@@ -18,7 +18,7 @@ export function followerName({ metadata }: EtcdCluster): string {
 /** Where the replica's own credentials are. The members' certificate also serves as a client's. */
 type Folders = { readonly tls: string; readonly password: string };
 
-/** The arguments after `etcd-ts replica follow`, but for the place of its status. */
+/** The arguments after `etcd-ts replica follow`, except for the address of its status. */
 export function followerFlags(plan: FollowerPlan, { tls, password }: Folders): readonly string[] {
   const files = { cacert: tlsFiles.caBundle, cert: tlsFiles.certificate, key: tlsFiles.key };
   return [
@@ -33,10 +33,14 @@ export function followerFlags(plan: FollowerPlan, { tls, password }: Folders): r
 
 const folders: Folders = { tls: tlsMountPath('client'), password: '/etc/etcd-ts/root' };
 
-/** Restarts a process whose event loop hangs. No trouble with either cluster fails it. */
+/**
+ * Restarts a process whose event loop hangs. Trouble with either cluster does not fail the probe.
+ */
 const failedProbesMax = 6;
 
-/** Its pod has the labels of a backup's, so the same network policies apply to it. */
+/**
+ * The follower's pod has the labels of a backup's pod, so the same network policies apply to it.
+ */
 export function followerDeployment(
   given: EtcdCluster,
   plan: FollowerPlan,

@@ -11,7 +11,9 @@ import { contentHash } from '../../resources/content-hash.ts';
 import { type FollowerPlan, startingFollower } from './observed.ts';
 import { roleOf } from './role.ts';
 
-/** It needs no quorum: the follower waits for one by itself, and two may run at once. */
+/**
+ * This step needs no quorum: the follower waits for a quorum by itself, and two may run at once.
+ */
 export const ensureFollower = subReconciler({ order: 'Last' }, (input) => {
   const { cluster, observed } = input;
   const present = observed.follower;
@@ -49,7 +51,7 @@ export function followerPlan(input: PlanInput): FollowerPlan | undefined {
   const { client = '', members = [], secret } = ownEndpoints(cluster);
   if (client === '' || formedClusterId(cluster) === '') return undefined;
   const { name, key } = rootSecret(cluster);
-  // A new template reaches the follower last, so that a bad one does not stop the copying.
+  // A new template reaches the follower last, so that a bad template does not stop the copying.
   const { image, podTemplate } =
     (isRollingOut(cluster.status?.update) && lastGoodOf(cluster)) || state.template;
   return {

@@ -1,7 +1,7 @@
 /**
- * `spec.replica.promote.force`. The operator promotes by itself, but first asks a follower that
- * runs whether the source is alive and ahead. Question and answer are in the replica's record, so
- * they outlast the operator.
+ * Handles `spec.replica.promote.force`. The operator promotes by itself. But if a follower runs,
+ * the operator first asks it whether the source is alive and ahead. The question and the answer are
+ * stored in the replica's record, so they survive a restart of the operator.
  */
 import { type Action, event } from '../../core/action.ts';
 import { membersToCall } from '../../core/state.ts';
@@ -17,7 +17,7 @@ const questionMsMax = 60_000;
 /** A follower reports to the replica once a second. */
 const reportMsMax = 5_000;
 
-/** For a value that has met no objection. */
+/** Plans a forced promotion to which the follower has not objected. */
 export function planForced(input: PlanInput, asked: Promote, record: ReplicaRecord): StepOutcome {
   const { nowMs } = input;
   const promote = (why: string) => force(input, `promoted the replica by force: ${why}`);
@@ -42,7 +42,7 @@ export function planForced(input: PlanInput, asked: Promote, record: ReplicaReco
   return writeRequest(input, record, 'refuse-promotion', closed);
 }
 
-/** Its own port may be slow or blocked, so its reports to the replica count too. */
+/** The follower's status port may be slow or blocked, so its reports to the replica count too. */
 function followerRuns({ observed: { follower }, nowMs }: PlanInput, record: ReplicaRecord) {
   if (follower === undefined) return false;
   return follower.report !== undefined || Math.abs(nowMs - record.reportMs) <= reportMsMax;

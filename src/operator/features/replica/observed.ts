@@ -9,13 +9,16 @@ declare module '../../core/action.ts' {
     'run-follower': { readonly follower: FollowerPlan; readonly hash: string };
     'stop-follower': { readonly uid: string };
   }
-  /** Calls to the replica. Each is one log entry, which has no effect a second time. */
+  /** Calls to the replica. Each is one log entry, which has no effect if it is repeated. */
   interface FeatureActions {
-    /** Asks the follower for a planned promotion, or for its objection to a forced one. */
+    /** Asks the follower for a planned promotion, or whether it objects to a forced promotion. */
     'request-promotion': Call & { readonly sourceId: string; readonly request: PromotionRequest };
     /** Closes an open request, so that it can never promote. */
     'refuse-promotion': FeatureActions['request-promotion'];
-    /** The bump counts from `seenRevision`, if both sides' revisions are lower. */
+    /**
+     * The bump counts from `seenRevision` if the replica's and the source's revisions are both
+     * lower.
+     */
     'force-promotion': Call & { readonly seenRevision: number; readonly atMs: number };
   }
 }
@@ -46,12 +49,15 @@ export type ReplicaRecord = {
   readonly completeMs: number;
   /** When a follower last reported; 0 if none has. */
   readonly reportMs: number;
-  /** The present is at least this, whatever the operator's clock says. */
+  /** A lower bound for the present time, in case the operator's clock is behind. */
   readonly reportClockMs?: number | undefined;
   readonly flagAdvice?: readonly string[] | undefined;
   readonly problem: string;
   readonly problemReason?: string;
-  /** The fingerprint of the users' differences: '' without any, undefined while unknown. */
+  /**
+   * A fingerprint of how the users differ from the source's: '' if they do not, undefined if
+   * unknown.
+   */
   readonly changedUsers: string | undefined;
   /** Those differences in words. */
   readonly usersLeft?: string;
@@ -68,9 +74,9 @@ export type PromotionRequest = {
   readonly id: string;
   readonly acknowledgedUsers: string;
   readonly untilMs: number;
-  /** It only asks whether the source is ahead, and promotes nothing. */
+  /** If set, the request only asks whether the source is ahead, and promotes nothing. */
   readonly isForced: boolean;
-  /** Why it was refused; both are '' while it is open. */
+  /** Why the request was refused. `reason` and `message` are '' while it is open. */
   readonly reason: string;
   readonly message: string;
 };

@@ -32,7 +32,7 @@ import {
 import { observedRole, recordedRole, roleOf } from './role.ts';
 import { lookMs, writeRequest } from './write-request.ts';
 
-/** Clients are cut off while a planned promotion is open, and nobody waits longer for them. */
+/** Clients are cut off while a planned promotion is open, so it expires after this time. */
 export const promotionMsMax = 120_000;
 
 type Refusal = Pick<PromotionRequest, 'reason' | 'message'>;
@@ -43,7 +43,7 @@ function storedRequest(record: ReplicaRecord | undefined, value: string) {
   return valuesIn(record)[0] === value ? record?.request : undefined;
 }
 
-/** The field, if it names this cluster and that is still a replica. */
+/** `spec.replica.promote`, if it names this cluster and the cluster is still a replica. */
 export function askedPromotion(input: PlanInput): Promote | undefined {
   const promote = input.cluster.spec.replica?.promote;
   const isOurs = promote?.clusterID === formedClusterId(input.cluster);
@@ -68,8 +68,9 @@ export function requestStatus(input: PlanInput): PromotionStatus | undefined {
 }
 
 /**
- * It holds for as long as the value stays in the spec. Otherwise a value that was left in Git would
- * promote at the source's next short outage. The status has it too, because a recovery may lose it.
+ * The follower's objection to a forced promotion. It holds for as long as the same value stays in
+ * the spec. Otherwise a value that was left in Git would promote at the source's next short outage.
+ * The status records the objection too, because a recovery may lose it from the replica.
  */
 function objectionTo(value: string, record: ReplicaRecord | undefined, before?: PromotionStatus) {
   const stored = forcedRequest(record);
@@ -77,7 +78,7 @@ function objectionTo(value: string, record: ReplicaRecord | undefined, before?: 
   return answers.find((one) => one?.reason === objection);
 }
 
-/** What the operator can tell without the source. */
+/** A reason to refuse the promotion that the operator can see without asking the source. */
 function blockerOf(input: PlanInput, promote: Promote): Refusal | undefined {
   const { restore } = input.cluster.spec;
   if (restore?.replaces !== promote.clusterID) return undefined;
@@ -95,7 +96,7 @@ export const promote = requester({ order: 'First', notDuring: 'Restoring' }, (in
   const outcome = asked ? planPromotion(input, asked, withdrawal) : settle(input);
   // A refusal only tells a person what to do, and holds no other work up.
   const rank = outcome.then === 'fail' ? 'Last' : 'Promote';
-  // The repair knows why there is no quorum, and what helps.
+  // Without a quorum the repair reports instead, because it knows the cause and what helps.
   if (rank === 'Promote' && !hasQuorum(input.state)) return [];
   return requested(
     { kind: 'Promote', cause, rank, phase: 'Verifying', ...(asked && { withdrawal }) },
@@ -103,7 +104,7 @@ export const promote = requester({ order: 'First', notDuring: 'Restoring' }, (in
   );
 });
 
-/** The record, if a quorum stands behind it and takes the operator's calls. */
+/** The replica's record, if a quorum has confirmed it and accepts the operator's calls. */
 function confirmedRecord(input: PlanInput): ReplicaRecord | undefined {
   const seen = observedRole(input);
   return seen?.isConfirmed && meetsPreconditions(input, 'quorum', 'login')
@@ -122,7 +123,8 @@ function planPromotion(input: PlanInput, asked: Promote, withdrawal: Suggestion)
   if (record === undefined)
     return blockedBy('Promoting', 'the promotion needs a quorum of the replica that answers');
   if (asked.force) return planForced(input, asked, record);
-  // The status has the time before the request is sent, so no restart of the operator extends it.
+  // The status records the request's time before the request is sent, so a restart of the operator
+  // cannot extend the deadline.
   const untilMs = (timeOf(requestTime) ?? 0) + promotionMsMax;
   const stored = storedRequest(record, value);
   const refusal = ownRefusal(input, asked, record, stored?.untilMs ?? untilMs);
@@ -171,12 +173,16 @@ function retries(input: PlanInput, asked: Promote, reason: string): Suggestion[]
   return mayNeedForce.includes(reason) ? [again, forced] : [again];
 }
 
-/** No earlier value has this number, if it came from here or from the plugin. */
+/**
+ * No earlier value has this number, provided that the numbers came from here or from the plugin.
+ */
 function nextAttempt({ cluster }: PlanInput, asked: Promote): number {
   return Math.max(cluster.metadata.generation, (asked.attempt ?? 0) + 1);
 }
 
-/** Also removes what the last attempt has met, or the next one would be refused too. */
+/**
+ * The command also removes the cause of the last refusal, or the next attempt would be refused too.
+ */
 function retry(input: PlanInput, asked: Promote, reason: string): Suggestion {
   const { cluster, settings } = input;
   const attempt = nextAttempt(input, asked);
@@ -191,14 +197,15 @@ function retry(input: PlanInput, asked: Promote, reason: string): Suggestion {
   };
 }
 
-/** Brings the replica's record in line with a spec that asks for nothing. */
+/** Updates the replica's record once the spec no longer asks for a promotion. */
 function settle(input: PlanInput): StepOutcome {
   const record = confirmedRecord(input);
   if (record === undefined || record.promotion !== undefined) return proceed;
   if (roleOf(input) === 'Promoted')
     return force(input, 'the data is from before the promotion, so it was promoted again');
   const { request } = record;
-  // A forced value that comes back is a new decision, which an old answer must not settle.
+  // If the same forced value returns later, that is a new decision, which the old answer must not
+  // settle.
   if (request && forcedRequest(record)) {
     const closed = { ...request, ...repeated, id: nextId(record), isForced: false };
     return writeRequest(input, record, 'request-promotion', closed);

@@ -1,4 +1,6 @@
-/** What a manifest may not do to a replica, or with `spec.replica` to a cluster that has data. */
+/**
+ * Refuses what a manifest may not do to a replica, and `spec.replica` on a cluster that has data.
+ */
 import { isReplica } from '../../api/cluster/replica.ts';
 import { seedOf } from '../../api/cluster/restore.ts';
 import { type Cause, withRemedies } from '../../api/conditions.ts';
@@ -19,7 +21,10 @@ export const refuseForReplica = requester({ order: 'Last' }, (input) => {
   return [{ kind: 'Repair', cause: cause.reason, rank: 'Last', phase: 'Waiting', outcome }];
 });
 
-/** With `promote` it is the manifest of a promoted cluster, which was restored since. */
+/**
+ * `spec.replica` with `promote` is not refused: it is the manifest of a promoted cluster that has
+ * been restored since.
+ */
 function notAReplica(input: PlanInput): Cause | undefined {
   const { cluster } = input;
   const { replica } = cluster.spec;
@@ -37,7 +42,7 @@ function refusedRestore(input: PlanInput): Cause | undefined {
   const { cluster } = input;
   const id = formedClusterId(cluster);
   if (cluster.spec.restore?.replaces !== id || requestedRestore(cluster)) return undefined;
-  // The role is still unknown, or the status is about to say that it has ended.
+  // The cluster is no longer a replica, and the status is about to say so.
   if (roleOf(input) === 'Promoted' || roleOf(input) === 'Primary') return undefined;
   const message =
     'spec.restore is refused, because a restored cluster would take writes beside its source. ' +
@@ -70,7 +75,7 @@ function imageRefusal({ cluster, settings }: PlanInput, image: string): Cause | 
   );
 }
 
-/** Whether a new seed is asked for with an image that its members would then be refused. */
+/** Whether a new seed is asked for with an image that is too old for a replica. */
 export function isReseedRefused(input: PlanInput): boolean {
   const isAsked = seedOf(requestedRestore(input.cluster)) !== undefined;
   return isAsked && imageRefusal(input, input.state.template.image) !== undefined;
@@ -99,7 +104,7 @@ export function seedRefusal(input: PlanInput): Cause | undefined {
   });
 }
 
-/** A seed that has failed once is named at once, although its pod keeps trying. */
+/** A seed is reported after its first failure, although its pod keeps trying. */
 export function failedSeed({ cluster, observed, settings, state }: PlanInput): Cause | undefined {
   if (state.hasFormed || seedOf(bootstrapSource(cluster)) === undefined) return undefined;
   const failed = observed.pods.find(

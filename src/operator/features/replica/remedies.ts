@@ -1,10 +1,16 @@
-/** What helps a replica that does not follow, by the code of its stop or of its follower's problem. */
+/**
+ * The remedies for a replica that does not follow, by the reason code of its stop or of its
+ * follower's problem.
+ */
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { PlanInput } from '../../core/step.ts';
 
-/** When a new seed is right. A later release may have further codes. */
+/**
+ * For each reason code, when a new seed is the right remedy. A later release may have further
+ * codes.
+ */
 const reseedConditions: Readonly<Record<string, string>> = {
   Gap: 'once the source keeps its history for longer than the follower may be away',
   OtherHistory: "if the source's present data is the one to keep",
@@ -14,13 +20,13 @@ const reseedConditions: Readonly<Record<string, string>> = {
   OtherCluster: 'if the source was restored or rebuilt, and its data is the one to keep',
 };
 
-/** After these the replica may have writes that the source has lost. */
+/** After these stops, the replica may have writes that the source has lost. */
 const mayBeAhead = ['OtherHistory', 'OtherCluster'];
 
 export function stopRemedies(input: PlanInput, reason: string): readonly Suggestion[] {
   const { cluster, settings } = input;
   const promote = { clusterID: formedClusterId(cluster), force: true };
-  // Both commands name the cluster ID, which adopted volumes show a pass before it is recorded.
+  // Both commands need the cluster ID. With adopted volumes, it is recorded only a pass later.
   if (promote.clusterID === '') return [];
   const { action, command } = reseedRemedy(input, 'its data');
   const when = Object.hasOwn(reseedConditions, reason) ? `, ${reseedConditions[reason]}` : '';

@@ -1,6 +1,7 @@
 /**
- * The requests for a promotion in the replica's record. It has room for one, so a request's ID also
- * lists the earlier values of `spec.replica.promote` that asked for a planned one, newest first.
+ * The requests for a promotion in the replica's record. The record has room for one request. So a
+ * request's ID also lists the hashes of the earlier values of `spec.replica.promote` that asked for
+ * a planned promotion, newest first.
  */
 import type { ReplicaSpec } from '../../api/cluster/replica.ts';
 import { contentHash } from '../../resources/content-hash.ts';
@@ -8,14 +9,16 @@ import type { ReplicaRecord } from './observed.ts';
 
 export type Promote = NonNullable<ReplicaSpec['promote']>;
 
-/** How many values the record remembers. A rollback in Git brings one of the last few back. */
+/**
+ * How many values the record remembers, because a rollback in Git may bring an earlier value back.
+ */
 const valuesMax = 16;
-/** Begins the part of an ID that has the value and the time of a forced request. */
+/** The prefix of the part of an ID that has the value and the time of a forced request. */
 const forcedPrefix = 'force:';
 
 /** The follower's only answer that refuses a forced promotion. */
 export const objection = 'SourceAhead';
-/** The refusals of a planned promotion that a lost source, or one with lost data, causes. */
+/** The refusals of a planned promotion that may mean that the source, or its data, is lost. */
 export const mayNeedForce = ['Stopped', 'Failed', 'Expired', 'SourceBehind', 'OtherCluster'];
 
 export function promotionRequestId(promote: Promote): string {
@@ -36,7 +39,7 @@ export function forcedId(record: ReplicaRecord, value: string, askedMs: number):
   return nextId(record, `${forcedPrefix}${value}:${askedMs}`);
 }
 
-/** The record's request, if it came before a forced promotion. */
+/** The record's request, if it is the question that precedes a forced promotion. */
 export function forcedRequest(record: ReplicaRecord | undefined) {
   const [first = ''] = valuesIn(record);
   if (record?.request === undefined || !first.startsWith(forcedPrefix)) return undefined;

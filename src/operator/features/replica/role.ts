@@ -1,15 +1,18 @@
-/** The cluster's role. The members' data decides it, and the status remembers it while they are silent. */
+/**
+ * The cluster's role. The members' data decides it, and the status remembers it while the members
+ * are silent.
+ */
 import { type ReplicaStatus, replicaStatusOf } from '../../api/cluster/replica.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
 import type { PlanInput } from '../../core/step.ts';
 import type { ObservedRole } from './observed.ts';
 
-/** The ID that the status of this pass has; '' while the cluster has not formed. */
+/** The cluster ID that this pass writes to the status; '' while the cluster has not formed. */
 export function currentClusterId({ cluster, state }: PlanInput): string {
   return formedClusterId(cluster) || (state.hasFormed && state.clusterId?.toString(16)) || '';
 }
 
-/** The answer of this pass, if it comes from this cluster. */
+/** The role that a member has reported in this pass, if that member belongs to this cluster. */
 export function observedRole(input: PlanInput): ObservedRole | undefined {
   const { role } = input.observed;
   return role?.clusterId === currentClusterId(input) ? role : undefined;
@@ -24,8 +27,8 @@ export function recordedRole(input: PlanInput): ReplicaStatus | undefined {
 }
 
 /**
- * A promotion is final, also if a recovery goes on with data from before it: clients have written
- * to this cluster. Undefined until a member has answered.
+ * A promotion is final, even if a recovery continues with data from before it, because clients have
+ * written to this cluster. Undefined until a member has answered.
  */
 export function roleOf(input: PlanInput): 'Replica' | 'Promoted' | 'Primary' | undefined {
   const [seen, before] = [observedRole(input), recordedRole(input)?.role];

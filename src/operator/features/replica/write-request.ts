@@ -2,7 +2,7 @@ import { membersToCall } from '../../core/state.ts';
 import { act, type PlanInput, type StepOutcome } from '../../core/step.ts';
 import type { PromotionRequest, ReplicaRecord } from './observed.ts';
 
-/** How soon the operator looks for the follower's answer. Writes pause meanwhile. */
+/** How often the operator polls for the follower's answer. Clients cannot write meanwhile. */
 export const lookMs = 100;
 
 const descriptions = {
@@ -10,7 +10,7 @@ const descriptions = {
   'refuse-promotion': 'closing the request for a promotion',
 };
 
-/** Puts a request into the replica's record, or closes the one that is there. */
+/** Puts a request into the replica's record, or closes the request that is there. */
 export function writeRequest(
   { state }: PlanInput,
   { sourceId }: ReplicaRecord,

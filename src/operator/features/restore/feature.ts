@@ -36,22 +36,23 @@ const report: Reporter = (input, outcome, { phase }) => {
       ...(blocker === undefined ? [] : warn('RestoreNotStarted', blocker)),
     ],
     events: restoreNotices(input, outcome),
-    // A passed trial opens a restore only once it is in the status.
+    // A restore begins only once the status records that its trial has passed.
     isUrgent: restoring !== undefined && !input.cluster.status?.restoring,
   };
 };
 
 /**
- * If the status is lost between the old cluster's end and the new one's start, only the volumes
- * that were set aside keep an empty cluster from forming. The old one resumes, and the restore
- * begins anew.
+ * Rebuilds a status that was lost after the old cluster stopped and before the new cluster started.
+ * Only the volumes that were set aside then show the restore, and keep an empty cluster from
+ * forming. The old cluster resumes, and the restore begins again.
  */
 function withReplacedId(input: StepInput): StepInput {
   const { cluster, observed } = input;
   const { workloads, volumes, keptVolumes, replacedVolumes = [] } = observed;
   const { restore: asked, replica } = cluster.spec;
   const clusterID = replica?.reseeds?.replace(primarySuffix, '') ?? asked?.replaces;
-  // An object that was just created has had no status, and those volumes are another's.
+  // An EtcdCluster that was just created has never had a status, so those volumes are another
+  // cluster's.
   if (cluster.status !== undefined || cluster.metadata.generation <= 1) return input;
   if (workloads.length + keptVolumes.length > 0) return input;
   if (volumes.some(({ state, isRetained }) => state !== 'pending' && !isRetained)) return input;

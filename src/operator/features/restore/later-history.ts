@@ -3,8 +3,9 @@ import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 
 /**
- * A manifest that names a history stays in Git. The next rebuild from it goes back to that history,
- * and leaves out all that was written since. The cluster is healthy, so only a warning shows that.
+ * A manifest that names a history stays in Git. The next rebuild from that manifest restores the
+ * same history, and leaves out all that was written since. The cluster is healthy, so only this
+ * warning shows the loss.
  */
 export const laterHistory: Reporter = (input, _, { clusterID }) => {
   const report = persistentWarning(input, 'LaterHistory', warningOf(input, clusterID));
@@ -34,7 +35,8 @@ function warningOf({ cluster, settings }: PlanInput, replaces: string) {
   // A restore in place would bring every tenant's keys.
   if (source.keyPrefix !== undefined) return `${what}. ${keep}`;
   const fields = { replaces, history: later.history, clusterID: later.clusterID, latest: true };
-  // A copy of the source would still name the backup of the earlier history.
+  // The usual command copies spec.bootstrap.restore, and would still name the earlier history's
+  // backup.
   const way = namesBackup
     ? `set spec.restore to the destination and ${JSON.stringify(fields)}`
     : settings.advice.restoreBootstrapSource(cluster, fields);

@@ -5,13 +5,13 @@ import type { StepInput } from '../../core/step.ts';
 import { destinationKey } from '../../resources/destination-access.ts';
 
 /**
- * Resolves each `backupRef` in the cluster's spec to a destination and a name, and lets a restore
- * run as its backup did.
+ * Resolves each `backupRef` in the cluster's spec to a destination and a name. A restore also gets
+ * the pod settings with which its backup ran.
  */
 export function withNamedBackups(input: StepInput): StepInput {
   const { spec, status } = input.cluster;
   const { restorable } = input.observed;
-  // An EtcdBackup may be deleted during the restore; the status remembers what the trial had.
+  // An EtcdBackup may be deleted during the restore, so the status remembers the trial's source.
   const found = <Source extends RestoreSource>(source: Source): Source =>
     resolvedSource(source, restorable, status?.restoring?.source);
   const { bootstrap, restore } = spec;
@@ -43,7 +43,7 @@ export function missingBackup(source: RestoreSource | undefined): string | undef
   return `EtcdBackup ${source.place.backupRef} ${source.place.why}`;
 }
 
-/** The named EtcdBackup, or else the newest completed one at the same destination. */
+/** The named EtcdBackup, or else the newest completed EtcdBackup at the same destination. */
 function saverOf({ place }: RestoreSource, backups: readonly EtcdBackup[]): EtcdBackup | undefined {
   if ('backupRef' in place)
     return backups.find(({ metadata }) => metadata.name === place.backupRef);

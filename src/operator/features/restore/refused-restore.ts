@@ -1,4 +1,4 @@
-/** The first member has refused to restore, and has said why by a code. A person must act. */
+/** The first member has refused to restore, and has given a reason code. A person must act. */
 import { describeHistory } from '../../../base/reports/history-summary.ts';
 import type { RestoreChoice } from '../../../base/reports/restore-refusal.ts';
 import { bytesOf } from '../../../base/text/quantity.ts';
@@ -39,7 +39,10 @@ function ambiguous(
   return withRemedies({ reason: 'Bootstrapping', message }, ...suggestions);
 }
 
-/** The decision goes to the destination, because one in the manifest would outlive its use. */
+/**
+ * The decision is recorded in the destination, because in the manifest it would also affect later
+ * rebuilds.
+ */
 function undecided(
   { cluster, settings }: PlanInput,
   choices: readonly RestoreChoice[],
@@ -59,7 +62,9 @@ function undecided(
   return withRemedies({ reason: 'Bootstrapping', message }, ...suggestions);
 }
 
-/** The annotation has the object's UID, so it cannot act on a rebuild even if it gets into Git. */
+/**
+ * The annotation has the EtcdCluster's UID, so it cannot affect a rebuild even if it gets into Git.
+ */
 function empty({ cluster, settings }: PlanInput, refusal: string): Cause {
   const message =
     `${refusal}, so the cluster waits. If there should be backups, check the bucket and the prefix ` +

@@ -19,7 +19,9 @@ import { act, fail, type PlanInput, proceed, type StepOutcome, waitFor } from '.
 import { settingAside } from '../../resources/volume-commands.ts';
 import { restoringOf } from './restore-trial.ts';
 
-/** A pod that is created this soon after its StatefulSet had no predecessor that could serve. */
+/**
+ * A pod that is created this soon after its StatefulSet is the first, so no earlier pod has served.
+ */
 const firstPodMsMax = 5_000;
 
 /**
@@ -35,7 +37,7 @@ export const restoreInPlace = requester({}, (input) => {
   return requested({ kind: 'Restore', cause, phase: 'Stopping' }, planShutdown(input));
 });
 
-/** Proceeds when nothing is left to replace or to take back. */
+/** Proceeds when nothing is left to replace, and no withdrawn restore is left to undo. */
 function planShutdown(input: PlanInput): StepOutcome {
   const { cluster, observed } = input;
   const late = lateFounders(input);
@@ -63,7 +65,10 @@ function planShutdown(input: PlanInput): StepOutcome {
   return isInMemory(cluster) ? proceed : act('Restoring', setAside(left, restore.replaces));
 }
 
-/** A creation may land after the restore was taken back, and its pod then gets an old volume. */
+/**
+ * A StatefulSet's creation may arrive after the restore was withdrawn, and its pod then gets an old
+ * volume.
+ */
 function lateFounders({ cluster, observed }: PlanInput): readonly ObservedWorkload[] {
   const recorded = cluster.status?.clusterID;
   return observed.workloads.filter(({ memberName, bootstrap, volumeId, isBeingDeleted }) => {
@@ -135,11 +140,11 @@ function noWayBack(input: PlanInput): StepOutcome {
     `cluster ${clusterID} is being replaced by ${seedOf(source) ? 'a new seed' : 'a backup'}, which can no longer be reverted: put ` +
     `${restoreRequest(source).field} back until status.clusterID has changed`;
   const failure = fail('Restoring', message);
-  // The value that was removed no longer fits if a promotion has been asked for since.
+  // The `reseeds` value that was removed no longer fits if a promotion has been asked for since.
   return seedOf(source) ? withRemedies(failure, reseedRemedy(input, 'it')) : failure;
 }
 
-/** The bound volumes of a restore that was taken back, once no process can write to them. */
+/** The bound volumes of a withdrawn restore, once no process can write to them. */
 export function volumesToRead(
   cluster: EtcdCluster,
   { volumes, workloads, pods }: Pick<Observed, 'volumes' | 'workloads' | 'pods'>,
@@ -154,8 +159,9 @@ export function volumesToRead(
 }
 
 /**
- * A founder may have served while no operator watched, and its pod shows that only while it exists.
- * So only the volume itself proves that it has taken no write. Undefined once all have.
+ * A founder may have served while no operator was watching, and its pod shows that only while the
+ * pod exists. So only the volume itself proves that it has taken no write. Returns undefined once
+ * all volumes have proved that.
  */
 function doubtAbout(input: PlanInput, made: readonly ObservedVolume[]): StepOutcome | undefined {
   const { cluster, observed } = input;
@@ -177,9 +183,10 @@ function doubtAbout(input: PlanInput, made: readonly ObservedVolume[]): StepOutc
 }
 
 /**
- * Whether the founder may serve at any moment, or an earlier pod of it may have served while the
- * operator was away. Its restore settles both: it fails only on a volume without data. A pod that
- * cannot start settles nothing, and does not hold up the way back.
+ * Whether the founder may serve at any moment, or an earlier pod of the founder may have served
+ * while the operator was away. The result of its restore answers both, because a restore fails only
+ * on a volume without data. A pod that cannot start answers nothing, and does not delay the return
+ * to the old cluster.
  */
 function isUndecided({ workload, pod, volume }: MemberState, nowMs: number): boolean {
   if (pod?.container.state === 'running') return true;

@@ -16,8 +16,8 @@ import { missingBackup } from './named-backups.ts';
 
 /**
  * Computes `status.restoring`, which is set once a trial has passed; until then the members keep
- * serving. A changed source needs a new trial only while an old member remains. After the last one
- * has stopped, a trial would only prolong the outage.
+ * serving. A changed source needs a new trial only while an old member remains. After the last old
+ * member has stopped, a trial would only prolong the outage.
  */
 export function restoringOf(input: PlanInput): RestoringStatus | undefined {
   const { cluster, observed } = input;
@@ -27,7 +27,7 @@ export function restoringOf(input: PlanInput): RestoringStatus | undefined {
   const isOver = observed.workloads.every(
     ({ isBeingDeleted, bootstrap }) => isBeingDeleted || isOfRestoredCluster(cluster, bootstrap),
   );
-  // The founder's pod shows that it has run only for as long as it exists.
+  // The founder's pod shows that it has run only while the pod exists, so the status records it.
   if (known !== undefined && isOver)
     return successorMayHaveServed(input) ? { ...known, mayHaveServed: true } : known;
   const restore = requestedRestore(cluster);
@@ -39,7 +39,7 @@ export function restoringOf(input: PlanInput): RestoringStatus | undefined {
   if (trial?.state !== 'passed' || trial.hash !== hash || trial.claimRefusal) return undefined;
   const { replaces, ...source } = restore;
   const voters = known?.voters ?? longestKnownFirst(cluster);
-  // A seed needs no bump, but a backup that takes its place does.
+  // A seed needs no bump, but a backup that later takes the seed's place does.
   return { replaces, source: { ...source, ...bumpBase(cluster) }, voters };
 }
 
@@ -63,8 +63,8 @@ function bumpBase({ status }: StepInput['cluster']): { readonly bumpFrom?: numbe
   const { members = [], restored, recovery, highestRevision = 0 } = status ?? {};
   const start = restored ? (restored.bumpedRevision ?? (restored.revision ?? 0) + revisionBump) : 0;
   const seen = Math.max(start, highestRevision, ...members.map(({ revision }) => revision));
-  // A survivor may serve before the operator has seen its new revision, and the record of that
-  // recovery may be gone.
+  // A survivor of a recovery may serve before the operator has seen its bumped revision, and the
+  // record of that recovery may be gone. So in doubt one more bump is added.
   const isUnsure = members.every(({ revision }) => revision === 0);
   const mayBeAhead = isUnsure || recovery?.quorumLoss?.phase === 'Recovering';
   const bumpFrom = mayBeAhead ? seen + revisionBump : seen;

@@ -24,10 +24,12 @@ declare module '../../core/action.ts' {
 export const revisionDrop: Reporter = (input, _, soFar) => {
   const { cluster, state } = input;
   const isSameCluster = soFar.clusterID === (cluster.status?.clusterID ?? '');
-  // A restore may be called off, so the record lasts through it. Its leader may be the new cluster's.
+  // A restore may be withdrawn, so the record is kept during it. The leader is ignored meanwhile,
+  // because it may belong to the new cluster.
   const restore = activeRestore(cluster);
   const leader = restore ? undefined : state.leader;
-  // The new cluster may be replaced before it has answered, but it began at least a bump further.
+  // The new cluster may itself be replaced before it has answered, but it began at least one bump
+  // higher.
   const start = restore?.bumpFrom === undefined ? 0 : restore.bumpFrom + revisionBump;
   const known = isSameCluster ? highestOf(input) : start;
   const highestRevision = Math.max(known, leader?.report?.revision ?? 0);
@@ -46,7 +48,10 @@ export const revisionDrop: Reporter = (input, _, soFar) => {
   };
 };
 
-/** Raises the revision also if writes have passed the old one meanwhile, because they reuse it. */
+/**
+ * Raises the revision even if new writes have passed the old revision meanwhile, because those
+ * writes reuse revisions.
+ */
 export const raiseRevision = subReconciler({ needs: ['quorum'], goesFirst: true }, (input) => {
   const { cluster, state } = input;
   const from = cluster.status?.revisionDroppedFrom;
@@ -61,7 +66,10 @@ export const raiseRevision = subReconciler({ needs: ['quorum'], goesFirst: true 
   ]);
 });
 
-/** A member of Go etcd or of an earlier release would stop at the log entry. */
+/**
+ * A member of Go etcd or of an earlier release would stop at the log entry that raises the
+ * revision.
+ */
 function canRaise(input: PlanInput): boolean {
   return input.state.members.every(({ listed, workload }) => {
     const reported = workload && reportedRelease(input, workload.image);
@@ -92,7 +100,7 @@ export const keepExpiringVolumes = subReconciler(
   },
 );
 
-/** An EtcdCluster that was recreated has no record, but its continuous backup may. */
+/** A recreated EtcdCluster has no record of its highest revision, but its continuous backup may. */
 function highestOf({ cluster, observed }: PlanInput): number {
   const stored = (observed.backups?.schedules ?? [])
     .flatMap(({ status }) => status?.continuous?.restorable ?? [])
@@ -101,8 +109,9 @@ function highestOf({ cluster, observed }: PlanInput): number {
 }
 
 /**
- * A new leader may not have applied all that was committed, so it counts from its second pass. An
- * old one that is cut off is behind too, so the leader must have just confirmed its member list.
+ * The leader's revision, if it can be trusted. A new leader may not have applied all that was
+ * committed, so it counts only from the second pass that sees it. An old leader that is cut off is
+ * behind too, so the leader must have just confirmed its member list.
  */
 function settledRevision({ cluster, state: { leader } }: PlanInput): number | undefined {
   const before = cluster.status?.members.find(({ name }) => name === leader?.name);

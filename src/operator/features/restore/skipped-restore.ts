@@ -3,8 +3,9 @@ import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 
 /**
- * Kept volumes win over `spec.bootstrap.restore`, because they may have later data than any backup.
- * Their owner may have wanted to get rid of that data, so the status says what has happened.
+ * Kept volumes take precedence over `spec.bootstrap.restore`, because they may have later data than
+ * any backup. Their owner may have wanted to get rid of that data, so the status says what has
+ * happened.
  */
 export const skippedRestore: Reporter = (input, _, { clusterID }) => {
   const report = persistentWarning(input, 'RestoreSkipped', warningOf(input, clusterID));
@@ -19,7 +20,7 @@ function warningOf({ cluster, state, settings }: PlanInput, replaces: string) {
   // A replica does not begin with that backup, and has the data of its source.
   if (spec.replica ?? status?.replica) return undefined;
   const what = `spec.bootstrap.restore was skipped: cluster ${replaces} has the data of volumes that an earlier cluster left`;
-  // The data outlasts the adopted volumes, so the warning is its own record.
+  // The data outlasts the adopted volumes, so the warning itself is the record that it was skipped.
   const isSkipped =
     state.members.some(({ volume }) => volume?.origin && !volume.isRetained) ||
     status?.warnings.some((warning) => warning.startsWith(what));

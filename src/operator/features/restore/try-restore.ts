@@ -37,7 +37,8 @@ export const tryRestore = subReconciler({ order: 'Objects', goesFirst: true }, (
   if (trial === undefined) return act('Restoring', begin(false));
   if (trial.isBeingDeleted || trial.uid === '') return proceed;
   const end = { kind: 'end-trial', uid: trial.uid } as const;
-  // The trial would keep that member's next pod off its node, so it starts over beside another.
+  // The trial would keep that member's next pod off its node, so it starts over on another member's
+  // node.
   const isBlockingNode = trial.nodeName !== undefined && !nodes.includes(trial.nodeName);
   if (isOpen || isBlockingNode || trialOf(input) === undefined) return act('Restoring', [end]);
   // The members' own requests are known to satisfy the namespace's LimitRange.
@@ -45,9 +46,9 @@ export const tryRestore = subReconciler({ order: 'Objects', goesFirst: true }, (
 });
 
 /**
- * The nodes of members with a required anti-affinity, the leader's last. A trial with the members'
- * labels might be refused by every node, or take the one that a member needs. It therefore shares a
- * member's node, which only the scheduler would object to.
+ * The nodes of the members that have a required anti-affinity, the leader's node last. A trial has
+ * the members' labels, so the scheduler might find no node for it, or give it the node that a
+ * member needs. The trial therefore bypasses the scheduler, and shares a member's node.
  */
 function exclusiveNodes({ members, template }: ClusterState): readonly string[] {
   return members
@@ -60,12 +61,15 @@ function exclusiveNodes({ members, template }: ClusterState): readonly string[] 
     });
 }
 
-/** Reports the trial's progress. A restore needs no quorum, so it comes before the lack of one. */
+/**
+ * Reports the trial's progress. A restore needs no quorum, so this is reported before a lost
+ * quorum.
+ */
 export const awaitTrial = requester({ order: 'Trial', notDuring: 'Restoring' }, (input) => {
   const { cluster, settings } = input;
   const restore = requestedRestore(cluster);
   if (restore === undefined) return [];
-  // The refusal of the image has the remedy.
+  // The refusal of the image is reported elsewhere, with its remedy.
   if (isReseedRefused(input)) return [];
   const blocker = restoreBlocker(input);
   const trial = trialOf(input);

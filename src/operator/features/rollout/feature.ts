@@ -27,7 +27,10 @@ const report: Reporter = (input) => {
   };
 };
 
-/** What the members say of their image, once all run it. A stream may be closed for a while. */
+/**
+ * What the members report about their image, once all of them run it. The recorded values are kept
+ * while the streams are closed.
+ */
 function reportedOf(input: PlanInput) {
   const { cluster, observed, state } = input;
   const before = cluster.status?.lastGoodTemplate;

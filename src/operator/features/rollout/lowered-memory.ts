@@ -1,6 +1,7 @@
 /**
- * A member sizes its heap and caches once, by its memory limit. It can live with a limit that is
- * raised in place, but under a lower one the kernel may kill it, and the others at the same time.
+ * A member sizes its heap and caches once, by its memory limit. A limit that is raised in place is
+ * harmless. Under a lowered limit the kernel may kill the member, and the other members at the same
+ * time.
  */
 
 import { isoSeconds } from '../../api/conditions.ts';
@@ -43,7 +44,10 @@ function isDue(input: PlanInput, member: MemberState): boolean {
   return pod.memoryLimitBytes < Number(startedWith(input, member)?.split(' ')[1]);
 }
 
-/** One member at a time, the leader last. The new pod has the limit that it is admitted with. */
+/**
+ * Restarts one member at a time, the leader last. The new pod has whatever limit admission gives
+ * it.
+ */
 export const restartForLoweredMemory = requester(
   { order: 'Template', needs: ['quorum'] },
   (input) => {

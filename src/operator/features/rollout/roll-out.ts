@@ -53,7 +53,7 @@ import { staysDown } from '../upgrades/judge-members.ts';
 
 const askedRestart = 'the requested restart';
 
-/** Requests what takes each member to the template: a restart, or else a new member. */
+/** Requests what brings each member to the template: a restart, or else a replacement. */
 export const rollOut = requester({ order: 'Template', needs: ['formed'] }, (input) => {
   const { cluster, state } = input;
   const members = keptMembers(state).filter(
@@ -86,9 +86,12 @@ export const rollOut = requester({ order: 'Template', needs: ['formed'] }, (inpu
 });
 
 /**
- * A member needs a successor if it is in memory, if no node has both its volume and room under the
- * new template, or if the wanted image cannot open its data. In that last case it first gets all of
- * the template but the image, if the others need its vote or its image is untried.
+ * How a member gets the template. `exchange` adds a successor first, and `rebuild` removes the
+ * member first.
+ *
+ * A member needs a successor if it is in memory, if no node both reaches its volume and fits the
+ * new template, or if the wanted image cannot open its data. In that last case the member first
+ * gets all of the template except the image, if the others need its vote or its image is untried.
  */
 function updateMethod(
   input: PlanInput,
@@ -99,7 +102,8 @@ function updateMethod(
   const mayLeave = mayRemove(input, member);
   if (member.workload === undefined) return 'none';
   if (member.isUpdated) {
-    // During an update the refusal is the new template's failure, and the rollback mends it.
+    // During an update the refusal counts as a failure of the new template, and the rollback fixes
+    // it.
     return refusesData(member) && !isRollingOut(cluster.status?.update) && mayLeave
       ? 'rebuild'
       : 'none';
@@ -116,7 +120,7 @@ function updateMethod(
   if (isServing(member)) return 'exchange';
   const { givenImage, isUnstarted } = dataImageOf(input, member);
   const isNamed = cluster.status?.update?.failedMember === member.name;
-  // An open stream shows that the member runs, also if one answer is missed.
+  // An open stream shows that the member runs, even if it has missed one call.
   const isSilent = (member.report ?? member.logEnd) === undefined;
   const hasFailed = givenImage
     ? isUpdatedExceptImage(input, member) && (isUnstarted === true || staysDown(input, member))
@@ -136,7 +140,7 @@ function nextRestart(
   const begun = isRestart ? operation.member : undefined;
   const member = firstBy(due, (candidate) => {
     const { name, isLeader, isLearner } = candidate;
-    // A member that waits for its node holds no other one up.
+    // A member that waits for its node goes last, so that it holds no other member up.
     if (reschedulingBlocker(input, candidate) !== undefined) return -2;
     if (isLeader) return -1;
     return name === begun ? 2 : Number(isLearner || !isHealthy(candidate));
@@ -146,13 +150,15 @@ function nextRestart(
     restartOf(input, member, permit),
   );
   const phase = outcome.then === 'act' ? 'Starting' : 'Waiting';
-  // The labels of a restore may keep its founder out of the members' mesh, so none joins before.
+  // The labels of a restore may keep the founder out of the members' service mesh, so it restarts
+  // before any member joins.
   const isFounder = usesRestoreIdentity(member.workload?.templateHash ?? '');
   const founder = isFounder && ({ kind: 'Restore', cause: 'Backup', rank: 'Repair' } as const);
-  // Fewer than three voters cannot spare one, so a cluster that grows to three does that first.
+  // Fewer than three voters cannot spare a member, so a cluster that is growing to three grows
+  // first.
   const isEarly = voters(input.state).length < 3 && input.cluster.spec.size >= 3;
   const last = isEarly && !member.isLearner && ({ rank: 'Last' } as const);
-  // The update's own verdict counts from the new pod, and must come first.
+  // The update's own deadline counts from the new pod, and must expire before this limit.
   const { deadlineMs } = input.cluster.spec.updateStrategy ?? defaultUpdateStrategy;
   const limitMs = deadlineMs + reconcileLimits.joinMsMax;
   const remedy = nodeRemedy(input, member);
@@ -177,7 +183,9 @@ function nodeRemedy(input: PlanInput, member: MemberState): Suggestion | undefin
   };
 }
 
-/** A recorded restart lasts until its member is healthy. The gate holds the next one meanwhile. */
+/**
+ * A recorded restart lasts until its member is healthy. The gate holds the next restart meanwhile.
+ */
 function awaitRestart(
   { cluster }: PlanInput,
   members: readonly MemberState[],
@@ -196,8 +204,8 @@ function awaitRestart(
 }
 
 /**
- * Stops a workload from restarting its pod by itself, once that runs its template. Otherwise
- * `kubectl rollout restart` would stop all members at once; so it only marks them as outdated.
+ * Switches a workload back to OnDelete once its pod runs the template. Otherwise `kubectl rollout
+ * restart` would stop all members at once. With OnDelete it only marks them as outdated.
  */
 export const holdRestarts = subReconciler({ needs: ['quorum'], goesFirst: true }, (input) => {
   const actions = ownMembers(input.state).flatMap(({ workload, pod }) => {

@@ -49,8 +49,9 @@ export const adoptVolumes = phaseRequester(
 );
 
 /**
- * A claim that was restored has a new UID, so its member counts as lost and is replaced.
- * That needs a quorum of others. If the quorum runs on such claims, they are the cluster's data.
+ * A claim that was restored from a copy has a new UID, so its member counts as lost and is
+ * replaced. That needs a quorum of other members. If the quorum itself runs on such claims, they
+ * are accepted as the cluster's data.
  */
 export const acceptRestoredClaims = subReconciler(
   { order: 'Volumes', needs: ['disks', 'quorum'] },
@@ -70,7 +71,7 @@ export const acceptRestoredClaims = subReconciler(
   },
 );
 
-/** Asks the user to choose between earlier clusters, instead of starting an empty one. */
+/** Asks the user to choose between earlier clusters, instead of starting an empty cluster. */
 function askWhich(
   { namespace }: { readonly namespace: string },
   kept: readonly KeptVolume[],

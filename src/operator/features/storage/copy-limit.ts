@@ -5,14 +5,19 @@ import { volumeGrowth } from '../../core/template/volume-growth.ts';
 import { usedShareMax } from '../../core/template/volume-quota.ts';
 import { defaultQuotaBytes, volumeBytesFor } from '../../resources/store-quota.ts';
 
-/** A size that is enough, if a new member on a volume of this size would lack room for the store. */
+/**
+ * Returns a sufficient size, if a new member on a volume of `volumeBytes` would lack room for the
+ * store.
+ */
 export function neededSize({ state }: PlanInput, volumeBytes: number): string | undefined {
   const dataBytes = Math.max(0, ...state.members.map(({ report }) => report?.dbSizeInUse ?? 0));
   const fits = volumeBytesFor(dataBytes / usedShareMax) <= volumeBytes;
   return fits ? undefined : volumeSizeFor(dataBytes);
 }
 
-/** Beside any store, a member needs room for its log, its reserve and a snapshot's margin. */
+/**
+ * Whatever the store's size, a member needs room for its log, its reserve and a snapshot's margin.
+ */
 const suggestedMibMin = 256;
 
 /** A size on which a store fits twice, with room to grow. */

@@ -7,8 +7,8 @@ import { loweredRequest, volumeGrowth } from '../../core/template/volume-growth.
 
 /**
  * Expands existing claims to the wanted size (volume-growth.ts), one per pass. That needs no
- * quorum, which a full disk may have cost. Every pass retries a refused
- * request, because the class or a quota may have changed.
+ * quorum, because a full disk may be why the quorum is lost. Every pass retries a refused request,
+ * because the class or a quota may have changed.
  */
 export const expandVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { volumeSizeRequest } = input.cluster.spec.storageSpec;
@@ -18,7 +18,7 @@ export const expandVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] 
     if (volume?.state !== 'bound' || !(bytesOf(wanted) > bytesOf(volume.sizeRequest))) continue;
     const action: Action = { kind: 'grow-volume', ...volumeNamed(volume), sizeRequest: wanted };
     if (volume.refusedSize?.size === wanted) {
-      // A claim that is about to be left need not grow.
+      // A claim whose member is about to move to another storage class need not grow.
       if (input.cluster.status?.storage?.otherClass.includes(volume.id)) continue;
       const { why } = volume.refusedSize;
       const size = volume.sizeRequest;
@@ -44,8 +44,8 @@ export const expandVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] 
 });
 
 /**
- * Lowers the operator's requests that the driver rejects, once neither the manifest nor the data
- * needs them. Only a quorum's reports show what the data needs.
+ * Lowers a size request of the operator that the driver rejects, once neither the manifest nor the
+ * data needs that size. Only a quorum's reports show what the data needs.
  */
 export const withdrawExpansions = subReconciler(
   { order: 'Volumes', needs: ['disks', 'quorum'] },

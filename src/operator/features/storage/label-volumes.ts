@@ -5,7 +5,8 @@ import { addedRecord } from '../../resources/added-metadata.ts';
 
 /**
  * Passes a change of the manifest's labels and annotations on to the claims. Each claim records
- * what it got, so that removed keys go and what others rewrite stays.
+ * what it got, so that keys removed from the manifest are deleted, and values that others rewrite
+ * are left alone.
  */
 export const labelVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { cluster, observed } = input;

@@ -3,10 +3,11 @@ import { isOfRestoredCluster } from '../../core/active-restore.ts';
 import { act, subReconciler } from '../../core/step.ts';
 
 /**
- * Memory volumes live and die with their pod, and a StatefulSet makes a new pod by itself. Such
- * pods are created gated. The first one is tied to its member (recorded on the workload), then let
- * run; any later one has an empty disk, stays gated, and its member is replaced. An operator that
- * crashes between the two actions finds the record and opens the gate in its next pass.
+ * An in-memory volume lives and dies with its pod, and a StatefulSet makes a new pod by itself. So
+ * such pods are created with a scheduling gate. The first pod is recorded on the workload, and then
+ * its gate is removed. Any later pod has an empty disk, so it stays gated, and its member is
+ * replaced. An operator that crashes between the two actions finds the record and removes the gate
+ * in its next pass.
  */
 export const trackVolumes = subReconciler({ order: 'Pods', goesFirst: true }, (input) => {
   const { cluster, observed, state } = input;

@@ -4,13 +4,15 @@ import { keptMembers, ownMembers } from '../../core/state.ts';
 import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 
 /**
- * Passes the manifest's VolumeAttributesClass on to the bound claims; Kubernetes refuses it on
- * others. It also refuses to take a class off a volume, so without the field they stay as they are.
+ * Passes the manifest's VolumeAttributesClass on to the bound claims. Kubernetes refuses it on
+ * unbound claims. It also refuses to take a class off a volume, so without the field the claims
+ * stay as they are.
  */
 export const modifyVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { spec, status } = input.cluster;
   const { storageClassName, volumeAttributesClassName: wanted } = spec.storageSpec;
-  // Volumes that are left for another storage class may have another driver. The status lists them.
+  // Volumes whose members are moving to another storage class may have another driver, and are
+  // skipped. This waits until the status lists them.
   if (wanted === undefined || status?.storage?.storageClassName !== storageClassName)
     return proceed;
   for (const { name, volume } of keptMembers(input.state)) {

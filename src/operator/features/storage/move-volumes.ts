@@ -14,13 +14,16 @@ import { waitingReport, windowWait } from '../maintenance/windows.ts';
 import { neededSize } from './copy-limit.ts';
 
 /**
- * A claim can neither change its class nor shrink, so its member is exchanged for a new one. Only a
- * change of the manifest marks volumes. Those that differed before, as after an upgrade of the
- * operator or a restore, stay; and a webhook that alters every new claim causes no endless moves.
+ * The volumes that their members must leave. A claim can neither change its class nor shrink, so
+ * its member is replaced.
+ *
+ * Only a change of the manifest marks volumes. Volumes that differed before, such as after an
+ * upgrade of the operator or a restore, stay. A webhook that alters every new claim therefore
+ * causes no endless moves.
  */
 function markedVolumes({ cluster, state }: PlanInput) {
   const { storageClassName, volumeSizeRequest, autoGrow } = cluster.spec.storageSpec;
-  // Members without a status have lost it, and with it any move to another class.
+  // If there are members but no status, the status was lost, and with it any move to another class.
   const isLost =
     !cluster.status && state.members.some(({ workload, volume }) => workload && !volume?.origin);
   const blank = { storageClassName: undefined, volumeSizeRequest, otherClass: [], tooLarge: [] };
@@ -54,7 +57,7 @@ function dueMembers(input: PlanInput): readonly MemberState[] {
   return ownMembers(input.state).filter(({ volume }) => ids.includes(volume?.id ?? ''));
 }
 
-/** The member that is being moved, or is the next: followers first. */
+/** The member that is being moved, or that is moved next. Followers go first. */
 function leavingMember(input: PlanInput): MemberState | undefined {
   const due = dueMembers(input);
   if (due.length === 0 || shortageOf(input) !== undefined) return undefined;
@@ -66,7 +69,8 @@ export const moveVolumes = requester({ order: 'Volumes', needs: ['quorum', 'disk
   const member = leavingMember(input);
   if (!member) return [];
   const isBegun = member.volume?.id === input.cluster.status?.storage?.moving;
-  // A full store refuses all writes, and its volumes may be of a class that cannot grow.
+  // A full store refuses all writes, and its volumes may be of a class that cannot grow. That move
+  // does not wait for a maintenance window.
   const isLarger =
     bytesOf(volumeGrowth(input.cluster, input.state).size) >
     bytesOf(member.volume?.sizeRequest ?? '0');
@@ -89,7 +93,10 @@ export const leaveDeletedClaims = requester({ needs: ['quorum'] }, (input) =>
     .map((member) => replaceMember(input, member, { kind: 'Replace', cause: 'ClaimDeleted' })),
 );
 
-/** A learner needs room for two copies, and one member at its quota would stop all writes. */
+/**
+ * Refuses volumes that are too small. A learner needs room for two copies of the store, and one
+ * member at its quota would stop all writes.
+ */
 function shortageOf(input: PlanInput): Decision | undefined {
   const { cluster, state, settings } = input;
   const { size } = volumeGrowth(cluster, state);

@@ -7,16 +7,17 @@ import type { PlanInput } from '../../core/step.ts';
 const expansionTimeout = '10m';
 
 /**
- * Suggests how to expand a volume that must be unused for it. A restart is not enough, because the
- * new pod claims the volume at once. The command uses a fence, so the operator checks the quorum
- * when it runs. It starts the member again even if the volume has not grown.
+ * Suggests how to expand a volume that must be unused during the expansion. A restart is not
+ * enough, because the new pod mounts the volume at once. The command uses a fence, so the operator
+ * checks the quorum when the command runs. It starts the member again even if the volume has not
+ * grown.
  */
 export function offlineExpansion({ cluster, state, settings }: PlanInput): readonly Suggestion[] {
-  // The command's last step would end a stop that is already in the spec.
+  // The command's last step would also end a hibernation or a fence that is already in the spec.
   if (cluster.spec.hibernate || cluster.spec.fencedMembers?.length) return [];
   const failing = (failure: ResizeFailure) =>
     keptMembers(state).filter(({ volume }) => volume?.resizeFailure === failure);
-  // Azure reports an attached disk with the code of any other error, so a person has to read it.
+  // Azure reports an attached disk with the same code as any other error, so a person must read it.
   const isCertain = failing('in-use').length > 0;
   const due = failing(isCertain ? 'in-use' : 'unclear');
   // A member that is down goes first, and the leader last.
@@ -33,12 +34,12 @@ export function offlineExpansion({ cluster, state, settings }: PlanInput): reado
   const why = isCertain
     ? 'The driver expands only unused volumes'
     : 'This helps only if the error says that the disk must be detached';
-  // A fence needs a quorum of other members, which full volumes may have cost.
+  // A fence needs a quorum of other members, and full volumes may be why there is none.
   if (cluster.spec.size < 3 || !(hasQuorum(state) || state.isElecting || state.isUnseen)) {
     const action = `${why}. To stop the whole cluster until they have grown`;
     return [{ action, command: command('hibernate', true, due) }];
   }
-  // The member before this one may still be starting.
+  // The member that was expanded last may still be starting.
   const others = voters(state).filter(({ name }) => name !== next.name);
   if (!hasQuorum(state) || !others.every(isHealthy)) return [];
   const action = `${why}. To stop ${next.name} until its volume has grown`;

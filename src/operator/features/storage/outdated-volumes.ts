@@ -1,7 +1,7 @@
 /**
- * Kept volumes win over `spec.bootstrap.restore`, because they may have later data than any backup.
- * If a rebuild elsewhere has gone on from their data, they would serve old data instead. A drill
- * that writes backups looks the same, so a person chooses.
+ * Kept volumes take precedence over `spec.bootstrap.restore`, because they may have later data than
+ * any backup. But if a rebuild elsewhere has continued from their data, they would serve old data.
+ * A restore drill that writes backups looks the same, so a person chooses.
  */
 import { describeHistory } from '../../../base/reports/history-summary.ts';
 import { type RestoreSource, takesLatest } from '../../api/cluster/restore.ts';
@@ -19,7 +19,8 @@ export function sourceToCompare(
   { keptVolumes, volumes, workloads }: Pick<Observed, 'keptVolumes' | 'volumes' | 'workloads'>,
 ): RestoreSource | undefined {
   const { metadata, status } = cluster;
-  // A cluster that has formed, as one that wakes, restores nothing, so it has no choice to make.
+  // A cluster that has formed, such as one that wakes from hibernation, restores nothing, and so
+  // has no choice to make.
   const hasBegun =
     Boolean(status?.clusterID) ||
     workloads.length > 0 ||

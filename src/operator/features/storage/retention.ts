@@ -5,14 +5,14 @@ import { act, type PlanInput, proceed, type StepOutcome, subReconciler } from '.
 
 /**
  * Applies `whenDeleted` to the volumes' owner references. The operator does not take part in a
- * deletion, so they must be right beforehand. This therefore runs even at a standstill,
- * and uses a separate write that no other change can make fail.
+ * deletion, so the references must be right beforehand. This step therefore runs even while the
+ * cluster is paused, and uses a separate write that no other change can make fail.
  */
 export const applyRetention = subReconciler(
   { order: 'Data', goesFirst: true },
   ({ cluster, observed }) => {
     const isOwned = cluster.spec.storageSpec.retentionPolicy.whenDeleted === 'Delete';
-    // During a deletion volumes may still be saved, but none is added to it.
+    // During a deletion a volume may still be saved from it, but no further volume is added to it.
     if (isOwned && cluster.metadata.isBeingDeleted) return proceed;
     const changed = observed.volumes.filter(
       (volume) =>

@@ -1,6 +1,6 @@
 /**
  * A takeover reads objects that anyone in the namespace may have written. These bounds are far
- * above any installation of etcd, and keep one of them from exhausting the operator.
+ * above any installation of etcd, and keep a crafted object from exhausting the operator's memory.
  */
 export const takeoverBounds = {
   replicas: 64,

@@ -16,7 +16,7 @@ type LaterWrites = {
   readonly back: readonly TakeoverAction[];
 };
 
-/** They come from the code that plans the real ones, with the objects as they are now. */
+/** The writes come from the code that plans the real writes, run on the objects as they are now. */
 export function dryRunWrites(
   input: StepInput,
   seen: ObservedTakeover,

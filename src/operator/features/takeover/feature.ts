@@ -69,7 +69,8 @@ function reconcileOldObjects(input: PlanInput): StepOutcome {
 function planOldObjects(input: PlanInput): StepOutcome {
   const progress = progressOf(input);
   if (progress === undefined) return awaitAnchor(input);
-  // A new phase drops the record of the removal, which shows that a label has done its work.
+  // Labels are removed before the phase changes. A new phase drops the record of the member's
+  // removal, and only that record shows that a label has done its work.
   const [spent] = removeUsedLabels(progress).map((one) => takeoverStep(progress, one));
   if (spent?.then === 'act') return spent;
   const phase = nextPhase(progress);
@@ -79,12 +80,12 @@ function planOldObjects(input: PlanInput): StepOutcome {
   return outcomes.find(({ then }) => then === 'act') ?? awaitAnchor(input);
 }
 
-/** What the status is about to say takes effect in the next pass. */
+/** Waits for the next pass, in which the status that is about to be written takes effect. */
 function recording(reason: Reason, message: string): StepOutcome {
   return waitFor(reason, message, reconcileLimits.recordWaitMs);
 }
 
-/** Nothing is made for the first member before it can get its second owner. */
+/** Nothing is created for the first member until its second owner exists (safeguards.ts). */
 function awaitAnchor(input: PlanInput): StepOutcome {
   const { phase, anchorUID } = takeoverOf(input.cluster) ?? {};
   if (phase !== 'Joining' || anchorUID || input.observed.workloads.length > 0) return proceed;
@@ -114,8 +115,8 @@ const awaitTakeover = phaseRequester(
 );
 
 /**
- * Unpinning the version and closing the peer port change flags, and fewer than three members cannot
- * tolerate a restart.
+ * Replaces the members of a small cluster once the takeover is finished. Unpinning the version and
+ * closing the peer port change flags, and fewer than three members cannot tolerate a restart.
  */
 const releaseClusterVersion = requester(
   { order: 'Leaving', needs: ['takenOver', 'quorum'] },
@@ -136,7 +137,10 @@ const releaseClusterVersion = requester(
   },
 );
 
-/** What is wrong, or left to do, where no step can do it. A hold has no deadline, so it fails. */
+/**
+ * Reports what is wrong or left to do, if no step can do it. A hold has no deadline, so it passes
+ * `fail` as `unread`.
+ */
 function unfinished(
   input: PlanInput,
   unread: (reason: Reason, message: string) => StepOutcome = blockedBy,
@@ -204,7 +208,7 @@ function whileMoving(input: StepInput): StepInput {
   const { cluster, observed } = input;
   const { source, phase } = takeoverOf(cluster) ?? {};
   if (source === undefined || cluster.status === undefined || !isMoving(phase)) return input;
-  // An old pod on an emptied volume founds a cluster with the same id, without our members.
+  // An old pod on an emptied volume bootstraps a cluster with the same id, but without our members.
   const views = observed.views.map((view): MemberView => {
     if (view.kind !== 'reported' || !isOldName(source, view.memberName)) return view;
     const isOther = view.report.memberList?.isConfirmed && view.report.raftIndex < source.raftIndex;
@@ -225,7 +229,10 @@ function whileMoving(input: StepInput): StepInput {
   };
 }
 
-/** The cluster id is recorded with the confirmed plan. From then on no member can found a cluster. */
+/**
+ * The cluster id is recorded with the confirmed plan. From then on no member can bootstrap a new
+ * cluster.
+ */
 function reportPlan(input: PlanInput, outcome: StepOutcome): Report {
   const { cluster, nowMs } = input;
   const { source, ...plan } = planOf(input);
@@ -247,7 +254,10 @@ function reportPlan(input: PlanInput, outcome: StepOutcome): Report {
   };
 }
 
-/** `ready` counts the old members until a new one is ready, and again while the new ones leave. */
+/**
+ * `ready` counts the old members until a new member is ready, and again while the new members
+ * leave.
+ */
 function oldReadiness({ state }: PlanInput) {
   const old = state.members.filter((one) => one.old);
   const isOurs =
@@ -255,7 +265,7 @@ function oldReadiness({ state }: PlanInput) {
   return old.length > 0 && !isOurs && { ready: `${healthyCount(old)}/${old.length}` };
 }
 
-/** Whether the only unhealthy voter is the old one that the takeover stops or starts. */
+/** Whether the only unhealthy voter is the old member that the takeover is stopping or starting. */
 function isPlannedStop({ state, nowMs }: PlanInput, { operation }: EtcdClusterStatus): boolean {
   const [ill, other] = voters(state).filter((one) => !isHealthy(one));
   if (!ill?.old || other || ill.verdict.cause || !hasQuorum(state) || writeBlockingAlarm(state))
@@ -276,13 +286,19 @@ function withoutMembers({ reason, message }: Cause): readonly BareCondition[] {
   ];
 }
 
-/** A spec that was changed while members moved has never run, and its rollout needs a way back. */
+/**
+ * The template that the members run, as the first last good template. A spec that was changed while
+ * members moved has never run, and its rollout needs something to roll back to.
+ */
 function runningTemplate({ state }: PlanInput): EtcdClusterStatus['lastGoodTemplate'] {
   const { template, templateHash: hash = '' } = state.leader?.workload ?? {};
   return template && { hash, image: template.image, template: JSON.stringify(template) };
 }
 
-/** Backups read the old members until ours serve, and after a lost quorum the best old survivor. */
+/**
+ * Backups read from the old members until ours serve. After a lost quorum they read from the best
+ * old survivor.
+ */
 function oldEndpoint(
   { cluster, state }: PlanInput,
   { headless, tls }: Source,

@@ -37,7 +37,7 @@ export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
   );
   const { clusterDomain, isPeerDisabled } = cluster.spec.tls ?? {};
   const postponed = {
-    // The old members could not return to a restored cluster, nor their scripts log in.
+    // The old members could not return to a restored cluster, and their scripts could not log in.
     ...(phase !== 'Finished' && { auth, restore }),
     ...(isMoving(phase) && {
       hibernate,
@@ -48,7 +48,7 @@ export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
     'tls.client': !client && cluster.spec.tls?.client,
   };
   const spec: Spec = {
-    // Beside two voters of ours, an old one can stop without costing the quorum.
+    // With two voters of ours, an old voter can stop without costing the quorum.
     ...(isMoving(phase)
       ? { ...rest, size: Math.max(given.size, source.members.length, 2) }
       : phase === 'Finished'

@@ -75,7 +75,8 @@ function awaiting({ reason }: Progress, phase: OperationPhase, what: string, mem
 
 export function planMove(progress: Progress): Move {
   const { phase, old, kept, set } = progress;
-  // A member goes only after its pod: Bitnami's would empty its volume and add itself again.
+  // A member is removed only after its pod has stopped. Bitnami's pod would otherwise empty its
+  // volume and add itself again.
   const firstGone = set === undefined ? 0 : kept + Number(phase === 'GivingBack');
   const stopped = old.slice(firstGone).find(({ member, mayRun }) => member && !mayRun)?.member;
   if (stopped !== undefined) return remove(progress, stopped, 'its pod has stopped');
@@ -86,7 +87,9 @@ export function planMove(progress: Progress): Move {
   return phase === 'GivingBack' && set ? giveBack(progress, set) : leave(progress);
 }
 
-/** A voter whose pod the takeover has just stopped may be the one that the quorum lacks. */
+/**
+ * Restarts a voter whose pod the takeover has just stopped, because the quorum may lack that vote.
+ */
 export function restartVoter(progress: Progress): Move | undefined {
   const { cluster, state, old, kept, set, nowMs } = progress;
   const { reason, lastTransitionTime = '' } = conditionIn(cluster.status, 'Available') ?? {};
@@ -138,7 +141,7 @@ function begin(progress: Progress): Move {
   );
 }
 
-/** The next new member joins, for the old one that will leave in its turn. */
+/** Adds the next new member, for the old member that will later leave. */
 function grow(progress: Progress): Move | undefined {
   const { cluster, state, old } = progress;
   const own = ownMembers(state);
@@ -152,7 +155,10 @@ function hindered(progress: Progress, hindrance: string | undefined): Move | und
   return hindrance === undefined ? undefined : blocked(progress, hindrance);
 }
 
-/** While one of our members is unhealthy, the update or replacement that cures it may pass. */
+/**
+ * While one of our members is unhealthy, the rank is lowered, so that an update or a replacement
+ * can cure the member.
+ */
 function blocked(progress: Progress, hindrance: string): Move {
   const isOurs = voters(progress.state).some((one) => one.identity && !isHealthy(one));
   const { member } = progress.old.find((one) => one.member && !isHealthy(one.member)) ?? {};
@@ -196,7 +202,7 @@ function compare(progress: Progress): StepOutcome {
   );
 }
 
-/** A certificate from `spec.tls` may be one that the old members or their clients would refuse. */
+/** The old members or their clients might refuse a certificate from `spec.tls`. */
 function checkCertificates({ cluster, observed, source }: Progress): Move | undefined {
   for (const [port, name] of [
     ['peer', peerSecretName(cluster)],
@@ -247,7 +253,7 @@ function retire(progress: Progress): Move {
   const { old, kept, set } = progress;
   const returning = old.find(({ returnPod, mayRun }) => returnPod && mayRun);
   if (returning?.returnPod) return stop(progress, returning.member, returning.returnPod);
-  // With the policy OrderedReady, the controller stops no pod while another one is unready.
+  // With the policy OrderedReady, the controller stops no pod while another pod is unready.
   const retired = old.slice(kept).find(({ mayRun }) => mayRun);
   if (retired?.pod) return stop(progress, retired.member, retired.pod);
   const wait = grow(progress) ?? awaitSelector(progress) ?? unlessSound(progress);
@@ -269,7 +275,7 @@ function awaitSelector(progress: Progress): Move | undefined {
   );
 }
 
-/** Hands the leadership to the other side, so that it changes only once. */
+/** Transfers the leadership from old to new members or back, so that it changes only once. */
 function handOver(progress: Progress, member: MemberState | undefined): StepOutcome | undefined {
   if (!member?.isLeader) return undefined;
   const members = progress.state.members.filter(({ identity }) => !identity !== !member.identity);
@@ -305,7 +311,7 @@ function giveBack(progress: Progress, set: V1StatefulSet): Move {
   const staying = voters(state).filter((one) => one !== next?.member);
   const spare = next && staying.length < 2 && !next.member?.isLearner && grow(progress);
   if (spare) return spare;
-  // etcd takes one learner at a time, and none while a voter is down.
+  // etcd accepts only one learner at a time, and no learner while a voter is down.
   const idle = ownMembers(state).find(({ isLearner }) => isLearner);
   if (idle !== undefined) return remove(progress, idle, 'the cluster is given back');
   if (next === undefined)
@@ -315,7 +321,10 @@ function giveBack(progress: Progress, set: V1StatefulSet): Move {
   return { member, successor: next.name, ...bringBack(progress, set, next) };
 }
 
-/** What a returning member's claims need. The StatefulSet makes a lost one only for its own pod. */
+/**
+ * Prepares the claims of a returning member. The StatefulSet recreates a lost claim only for its
+ * own pod.
+ */
 function prepareClaims(progress: Progress, old: OldMember): StepOutcome | undefined {
   const { cluster, seen, source, set } = progress;
   const { namespace } = cluster.metadata;
@@ -369,8 +378,9 @@ function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Mov
 }
 
 /**
- * Pods below the partition are made from the current revision. At zero replicas that has become the
- * gated one, so the gate is lifted until the StatefulSet's controller has noticed.
+ * Pods below the partition are made from the StatefulSet's current revision. At zero replicas that
+ * has become the revision with our gate, so the gate is removed first, until the StatefulSet
+ * controller has noticed.
  */
 function scaleUp(progress: Progress, set: V1StatefulSet): StepOutcome {
   const { kept, source } = progress;
@@ -393,7 +403,8 @@ function leave(progress: Progress): Move {
   const { state } = progress;
   const next = firstBy(ownMembers(state), (one) => Number(one.isLearner || !isHealthy(one)));
   if (next === undefined) return awaiting(progress, 'Stopping', 'the new members are stopping');
-  // A voter that is down keeps an old one from joining again. One missed answer does not show that.
+  // A voter that is down keeps an old member from joining again. One missed answer is not enough to
+  // count as down.
   const isBlockingJoin = next.isLearner || isDown(progress, next);
   const hindrance = isBlockingJoin ? undefined : oldMemberBlockerOf(progress);
   const transfer = handOver(progress, next);

@@ -21,7 +21,7 @@ export const tokenKeysPath = '/etc/etcd-ts/token';
 
 export function ownNames({ metadata: { name } }: EtcdCluster) {
   return {
-    /** Where `spec.auth` looks too, so that turning it on later keeps root's password. */
+    /** `spec.auth` uses this Secret too, so that turning it on later keeps root's password. */
     root: `${name}-root`,
     tokenKeys: `${name}-token-keys`,
     peer: `${name}-old-peer-ca`,

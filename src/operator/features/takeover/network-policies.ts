@@ -1,5 +1,5 @@
 /**
- * The new pods have other labels than the old ones, so the namespace's NetworkPolicies may treat
+ * The new pods have other labels than the old pods, so the namespace's NetworkPolicies may treat
  * them differently. A connection counts as allowed only if the policies themselves prove it: the
  * new pods' addresses and the labels of namespaces are not known.
  */
@@ -103,7 +103,10 @@ function peerObstacles({ oldPods, newPods, newTitle }: Move): readonly string[] 
   );
 }
 
-/** If the old pods have no rule for DNS either, something else allows it, such as a plugin's policy. */
+/**
+ * If the old pods have no rule for DNS either, something else allows it, such as a network plugin's
+ * own policy.
+ */
 function dnsObstacles({ oldPods, newPods, newTitle }: Move): readonly string[] {
   const hasRule = ({ egress }: Pods): boolean =>
     dnsPorts
@@ -157,7 +160,7 @@ function clientEgressObstacles(move: Move, policies: Policies): readonly string[
   ];
 }
 
-/** The peer, and the usual ways to write a wider one. */
+/** The peer, and the usual ways to write a peer that includes it. */
 function supersetsOf(peer: Peer): readonly Peer[] {
   if (peer === anybody || peer.ipBlock) return [peer, anybody];
   const wholeNamespaces = [peer.namespaceSelector, {}].flatMap((namespaceSelector): Peer[] =>

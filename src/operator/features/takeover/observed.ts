@@ -31,7 +31,7 @@ export type Survey = Pick<
   'found' | 'carriedOver' | 'dropped' | 'obstacles' | 'source'
 >;
 
-/** A change that has failed. It rests between attempts, so that other steps can run. */
+/** A change that has failed. The operator pauses between attempts, so that other steps can run. */
 type Failure = { readonly why: string; readonly forMs: number; readonly isBackingOff: boolean };
 
 type WrittenSpec = {
@@ -41,7 +41,10 @@ type WrittenSpec = {
 
 /** The old objects, read from the API server before the members are asked. */
 export type ObservedTakeover = {
-  /** Why they could not be read. The other fields are then those of an earlier pass, or empty. */
+  /**
+   * Why the objects could not be read. The other fields are then those of an earlier pass, or
+   * empty.
+   */
   readonly problem?: string | undefined;
   /** The EtcdCluster as it is stored. */
   readonly stored?: (KubernetesObject & { readonly spec?: WrittenSpec }) | undefined;
@@ -57,12 +60,12 @@ export type ObservedTakeover = {
   readonly record?: V1Secret | undefined;
   /** The names of the copied Secrets that exist. */
   readonly copies: readonly string[];
-  /** These two exist until the takeover is confirmed. */
+  /** `survey` and `users` exist only until the takeover is confirmed. */
   readonly survey?: Survey | undefined;
   readonly users?: { readonly areOn: boolean } | { readonly refusal: string } | undefined;
   /** The last comparison of stores, while it is recent. */
   readonly hashes?: { readonly voters: string; readonly difference: string } | undefined;
-  /** By `what`. */
+  /** The failed changes, by their `what`. */
   readonly failures?: ReadonlyMap<string, Failure>;
 };
 

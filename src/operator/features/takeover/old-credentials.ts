@@ -83,7 +83,7 @@ export function findLogin(search: CredentialSearch): Source['login'] {
   return certificate && key && { certificate, key };
 }
 
-/** Undefined for a plain port, and for one whose certificates are an obstacle. */
+/** Undefined for a plain port, and for a port whose certificates prevent the takeover. */
 export function findPort(
   search: CredentialSearch,
   port: TlsPort,
@@ -102,7 +102,7 @@ export function findPort(
   const names = hosts
     .filter((host) => !isIP(host) && host !== 'localhost')
     .map((host) => host.replace('*', `${name}-0`));
-  // The backup dials this name, and a certificate may have some that DNS lacks.
+  // The backup dials this name, so it must resolve. A certificate may have names that DNS lacks.
   const inDns = reachable.flatMap((start) =>
     names.filter(
       (host) =>
@@ -182,7 +182,7 @@ function secretOf(source: CertificateSource | undefined): string | undefined {
   return source?.kind === 'secret' ? source.name : undefined;
 }
 
-/** Only what an issuer will sign cannot be known before the confirmation. */
+/** Checks the user's certificates. cert-manager's do not exist yet, and are checked later. */
 function checkGiven(
   { secrets, obstacles, found }: CredentialSearch,
   port: TlsPort,

@@ -67,7 +67,9 @@ function isClaimLost(
   );
 }
 
-/** Notes the claim of each healthy member, because the StatefulSet makes a lost one again, empty. */
+/**
+ * Records the claim of each healthy member, because the StatefulSet recreates a lost claim empty.
+ */
 export function withClaims({ cluster, source, old, state }: Progress): Source {
   const members = source.members.map(({ claimUid: before, ...one }, ordinal) => {
     const { name = '', member, claim } = old[ordinal] ?? {};

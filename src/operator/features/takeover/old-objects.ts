@@ -31,7 +31,9 @@ function patching(what: string, object: KubernetesObject, patch: ObjectPatch): T
   return change(what, { do: 'patch', object, patch });
 }
 
-/** The EtcdCluster's finalizer comes first and goes last, so that no other mark outlives it. */
+/**
+ * The EtcdCluster's finalizer is added first and removed last, so that no other mark outlives it.
+ */
 export const objectChanges = oncePer((progress: Progress): Changes => {
   const { phase, seen, source } = progress;
   const own = finalizer(seen.stored, !isTerminalPhase(phase));
@@ -83,8 +85,9 @@ function shutdown(progress: Progress): Changes {
 }
 
 /**
- * The label gives up one member. Bitnami's script then adds another on the same claim, perhaps
- * between two passes, and that one must not be removed as well.
+ * Removes the `retained` label from a claim once its member has left. The label gives up only one
+ * member. Bitnami's script then adds another member on the same claim, perhaps between two passes,
+ * and that member must not be removed as well.
  */
 export function removeUsedLabels({ cluster, state, old }: Progress): Changes {
   const patch = { metadata: { labels: { [labelKeys.retained]: null } } };
@@ -116,7 +119,7 @@ export function scaleUpAction(progress: Progress, set: V1StatefulSet): TakeoverA
   return scaling(progress, set, progress.kept + 1);
 }
 
-/** The first and the last scaling down. They have no permit, so they are only for a dry run. */
+/** The first and the last scale-down. They have no permit, so they are only for a dry run. */
 export function dryRunScaleActions(progress: Progress, set: V1StatefulSet): Changes {
   return [progress.kept - 1, 0].map((replicas) => scaling(progress, set, replicas));
 }
@@ -134,8 +137,9 @@ function secretCopies({ source, seen }: Progress): Changes {
 }
 
 /**
- * Helm deletes the Job of an earlier hook before it runs the next. This one never runs and cannot
- * be deleted, so the upgrade fails before it has removed a member or changed an object.
+ * Blocks the chart's upgrade hook with a Job of the same name. Helm deletes the Job of an earlier
+ * hook before it runs the next. Our Job never runs and cannot be deleted, so the upgrade fails
+ * before it has removed a member or changed an object.
  */
 function hookGuard({ cluster, state, phase, source, seen: { hookJob: job } }: Progress): Changes {
   const { hookJob: name } = source;
@@ -161,8 +165,9 @@ const keepMarks = {
 };
 
 /**
- * Clients depend on these Services, so here the operator does undo what the old owner does. Its
- * labels put them into its watch. The headless one must name the old pods while there are any.
+ * Clients depend on these Services, so here the operator does undo the old owner's changes. Our
+ * labels put the Services into the operator's watch. The headless Service must select the old pods
+ * while there are any.
  */
 function service({ cluster, phase, source, seen }: Progress, old: OldService): Changes {
   const { name } = old;
@@ -180,7 +185,8 @@ function service({ cluster, phase, source, seen }: Progress, old: OldService): C
     const object = { apiVersion: 'v1', kind: 'Service', metadata, spec: { ...old.spec, selector } };
     return [change(`creating the deleted Service ${name} again`, { do: 'create', object })];
   }
-  // After a restore by a backup tool it is adopted for its labels, and would go with the cluster.
+  // After a restore by a backup tool, the Service was adopted because of its labels, and would be
+  // deleted with the cluster.
   if (isOwnedBy(live, cluster.metadata.uid))
     return [patching(`disowning Service ${name}`, live, { metadata: { ownerReferences: null } })];
   const isMarked = belongsTo(cluster, live);
@@ -205,11 +211,12 @@ function service({ cluster, phase, source, seen }: Progress, old: OldService): C
 }
 
 /**
- * The name of a retired pod resolves to the address of our client Service, which needs no operator
- * when a member moves. A returning member needs its name for itself.
+ * The name of a retired pod resolves to the address of our client Service, so the name needs no
+ * update when a member moves. A returning member needs its name for itself.
  *
- * The way back does without names that cannot be written, and tries again once their failure is
- * forgotten. If a returning member's name cannot be taken out alone, all names go.
+ * Giving the cluster back goes on even if the names cannot be written, and tries them again once
+ * the failure is forgotten. If a returning member's name cannot be removed alone, all names are
+ * removed.
  */
 function aliases({ cluster, phase, reason, source, seen, old, kept }: Progress): Changes {
   const address = seen.services.find(
@@ -255,7 +262,10 @@ function servingNames(names: readonly string[]): string {
   return `serving the names of ${names.join(', ') || 'no old pod'}`;
 }
 
-/** An owner that replaces the whole StatefulSet takes the gate and the note away. */
+/**
+ * An owner that replaces the whole StatefulSet removes our gate and our annotation, so they are put
+ * back.
+ */
 function lostGate(progress: Progress): Changes {
   const { phase, set } = progress;
   return phase === 'Held' && set?.spec?.replicas === 0 && !isGated(set.spec.template.spec)
@@ -264,8 +274,9 @@ function lostGate(progress: Progress): Changes {
 }
 
 /**
- * Scales the old StatefulSet. While a pod is retired the template has a scheduling gate, from the
- * partition on: no running pod restarts, and a retired one cannot start if its owner scales up.
+ * Scales the old StatefulSet. While any pod is retired, the template has a scheduling gate, and the
+ * partition applies it only to the retired ordinals. So no running pod restarts, and a retired pod
+ * cannot start if its owner scales up.
  */
 function scaling(
   { source }: Progress,

@@ -60,7 +60,10 @@ function affinityOf(cluster: EtcdCluster, old: V1Affinity | undefined, replicas?
   });
 }
 
-/** Whatever is not handled by name is listed, so that holds for fields of a newer Kubernetes too. */
+/**
+ * Every field that is not handled by name is listed as dropped, including fields of a newer
+ * Kubernetes.
+ */
 function droppedFromPod(pod: V1PodSpec, etcd: V1Container): readonly string[] {
   // `serviceAccount` repeats `serviceAccountName`.
   const { containers, initContainers, volumes, affinity, serviceAccount: _, ...rest } = pod;
@@ -78,7 +81,7 @@ function droppedFromPod(pod: V1PodSpec, etcd: V1Container): readonly string[] {
   ];
 }
 
-/** The plan treats these elsewhere, as etcd's flags and version. */
+/** The plan covers these fields elsewhere, as etcd's flags and version. */
 const startFields = ['name', 'image', 'command', 'args'];
 
 /** Values of variables and commands of probes may hold passwords, so only names are listed. */

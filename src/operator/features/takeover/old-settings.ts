@@ -48,7 +48,8 @@ export function settingsOf(
 ): OldSettings {
   const variables = new Map<string, string>();
   const origins = new Map<string, SecretKey | undefined>();
-  // Variables that refer to each other can double in length with each one.
+  // Variables that refer to each other can double in length at each step, so their total is
+  // limited.
   let characters = 0;
   const counted = (text: string): string => {
     characters += text.length;

@@ -46,9 +46,11 @@ export type OldMember = Slot & {
   readonly peerUrl: string;
   /** Undefined unless a quorum lists it. */
   readonly member: MemberState | undefined;
-  /** Whether it has a pod that may still run. One on a dead node never ends. */
+  /**
+   * Whether it has a pod that may still run. A pod on a dead node never ends, and does not count.
+   */
   readonly mayRun: boolean;
-  /** Whether its member was removed, and its pod is not about to add another. */
+  /** Whether its member was removed, and its pod is not about to add itself again. */
   readonly hasFailed: boolean;
 };
 
@@ -141,12 +143,13 @@ function askedPhase({ cluster, state, phase, set, seen, old, kept }: Progress): 
     const mayFinish = phase === 'Held' ? !seen.statefulSet : isRestored;
     return isDeleted(seen.stored) || (finish && mayFinish) ? 'Finished' : forward;
   }
-  // A member returns only while its pod is retired, and a StatefulSet retires from the top. So the
-  // way back first leads forward, past the one that has failed.
+  // A member can return only while its pod is retired, and a StatefulSet retires its pods from the
+  // highest ordinal down. So giving back first goes forward, until the failed pod is retired.
   const hasNewVoter = voters(state).some(({ identity }) => identity);
   if (hasNewVoter && old.some(({ hasFailed }) => hasFailed)) return forward;
   if (!giveBack && !isDeleted(seen.stored)) return undefined;
-  // The way back counts from the note, which is put back first if the owner has removed it.
+  // Giving back counts from our replicas annotation, which is put back first if the owner has
+  // removed it.
   if (phase === 'Held') return isMarked(set) ? 'GivingBack' : undefined;
   const lacksOld = old.slice(0, kept).some(({ member }) => !member);
   if (lacksOld && (hasNewVoter || !hasQuorum(state))) return undefined;

@@ -50,8 +50,9 @@ export function rescueReport(input: PlanInput, source: Source, soFar: EtcdCluste
 const patienceMs = 60_000;
 
 /**
- * The next step only: save the survivors' data, ask for the restore, let it begin. So no command
- * names a backup that does not exist, and the old pods stay until there is one to restore.
+ * Suggests only the next step: save the survivors' data, then ask for the restore, then let it
+ * begin. So no command names a backup that does not exist yet, and the old pods stay until there is
+ * a backup to restore.
  */
 function rescueSteps(
   input: PlanInput,
@@ -103,7 +104,10 @@ function rescueSteps(
   return [...steps, ...older];
 }
 
-/** The pass does not see `spec.restore` before the takeover is finished. */
+/**
+ * This reads the stored manifest, because the pass does not see `spec.restore` before the takeover
+ * is finished.
+ */
 function isRestoreAsked({ cluster, observed }: PlanInput): boolean {
   const replaces = observed.takeover?.stored?.spec?.restore?.replaces;
   return replaces !== undefined && replaces === cluster.status?.clusterID;

@@ -23,7 +23,7 @@ export function returnPod(progress: Progress, set: V1StatefulSet, old: OldMember
     name,
     persistentVolumeClaim: { claimName: `${name}-${old.name}` },
   }));
-  // Our image has a user of its own, and the files belong to that of the old image.
+  // Our image has its own user, but the files belong to the old image's user.
   const { runAsUser, runAsNonRoot } = { ...template?.securityContext, ...etcd.securityContext };
   const user = runAsUser ?? (runAsNonRoot ? undefined : source.chart === 'Bitnami' ? 1001 : 0);
   return {
@@ -80,7 +80,8 @@ export function initialCluster({ state }: Progress, old: OldMember): string {
   const pairs = state.members.flatMap((one) =>
     (one.listed?.peerUrls ?? []).map((url) => `${one === old.member ? old.name : one.name}=${url}`),
   );
-  // Names and URLs come from etcd, and the container's variables hold the chart's Secrets.
+  // Names and URLs come from etcd, so they are escaped: the container's variables hold the chart's
+  // Secrets.
   return literal(pairs.sort().join(','));
 }
 

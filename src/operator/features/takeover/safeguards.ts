@@ -35,8 +35,9 @@ export function unownedObject(cluster: EtcdCluster, kind: string, name: string):
 }
 
 /**
- * A foreground deletion collects the children before any finalizer has run, but spares those with a
- * second owner. That is this empty ConfigMap. In the end it becomes a child itself.
+ * A foreground deletion collects the children before any finalizer has run, but spares children
+ * that have a second owner. This empty ConfigMap is that second owner. When the takeover ends, it
+ * becomes a child of the EtcdCluster itself.
  */
 export function reconcileAnchor({ cluster, phase, seen }: Progress): readonly TakeoverAction[] {
   const { anchor: object } = seen;
@@ -51,8 +52,9 @@ export function reconcileAnchor({ cluster, phase, seen }: Progress): readonly Ta
 }
 
 /**
- * Saves the record, because backup tools drop a status. It decides what the members run and which
- * Secrets are copied, so it takes the right to write Secrets.
+ * Saves the takeover's record in a Secret, because backup tools drop a status. The record decides
+ * what the members run and which Secrets are copied, so changing it must need the right to write
+ * Secrets.
  */
 export function savedRecord({ cluster, seen }: Progress): readonly TakeoverAction[] {
   const { record: object } = seen;
@@ -78,7 +80,7 @@ function savedIn({ data }: V1Secret): Partial<Saved> {
 
 /**
  * The cluster with its saved record. A chart that is installed again gets the same cluster id, so
- * the record counts only beside the marked StatefulSet or, once that is gone, our volumes.
+ * the record counts only if the marked StatefulSet exists or, once that is gone, our volumes do.
  */
 export function withSavedRecord(
   cluster: EtcdCluster,

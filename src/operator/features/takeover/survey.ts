@@ -60,7 +60,7 @@ export function survey(cluster: EtcdCluster, installation: Installation): Survey
   const source: Source = {
     ...{ name, uid, release, copies, members: [], raftIndex: 0 },
     chart,
-    // An upgrade from an older chart runs it too.
+    // An upgrade from an older chart runs this hook too.
     hookJob: chart === 'Bitnami' ? `${name}-pre-upgrade`.slice(0, 63).replace(/-$/, '') : undefined,
     container: container.name,
     selector: set.spec?.selector.matchLabels ?? {},
@@ -103,7 +103,8 @@ function ofStatefulSet({ cluster, name }: CredentialSearch, set: V1StatefulSet) 
   const { replicas = 1, persistentVolumeClaimRetentionPolicy: retention } = spec ?? {};
   const ownLabels = { ...cluster.spec.podTemplate.metadata.labels, ...clusterLabels(cluster) };
   return [
-    // No command: an owner reference is unchecked text, and may name any object in Kubernetes.
+    // No command is suggested, because an owner reference is unchecked text, and may name any
+    // object.
     owner &&
       `${owner.kind} ${owner.name} controls the StatefulSet and would undo each step: delete that owner with --cascade=orphan`,
     metadata?.deletionTimestamp && 'the StatefulSet is being deleted: restore a backup instead',
@@ -152,13 +153,19 @@ function ofFlags({ flags }: CredentialSearch) {
   ];
 }
 
-/** A member's identity, its certificates, and the variables of Bitnami's scripts. */
+/**
+ * The flags that are not carried over as options: a member's identity, its certificates, and the
+ * variables of Bitnami's scripts.
+ */
 const unlisted =
   /^(name|data-dir|wal-dir|initial-(cluster|advertise).*|(listen|advertise)-(client|peer)-urls|(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth|cert-allowed-cn)|root-password.*|on-k8s|cluster-domain|disaster-recovery|start-from-snapshot)$/;
 
 const quotaFlag = 'quota-backend-bytes';
 
-/** What the spec sets is left out, here and in the pod, so that the manifest can also remove it. */
+/**
+ * Options that the spec sets are not inherited, here or in the pod, so that the manifest can also
+ * remove them later.
+ */
 function optionsOf(search: CredentialSearch, quotaBytes: number): readonly string[] {
   const { flags, carriedOver, dropped } = search;
   const options: string[] = [];

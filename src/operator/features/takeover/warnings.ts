@@ -8,10 +8,14 @@ import { adoptPatchCommand } from './what-next.ts';
 
 /** Warnings about problems during a takeover that the operator cannot fix. */
 
-/** Enough for an autoscaler's node and an image. Kubelet needs about as long for the restarts. */
+/**
+ * Enough for an autoscaler to add a node, and to pull an image. Five restarts take about as long.
+ */
 const joinMax = { ms: 300_000, restarts: 5 };
 
-/** Names a learner that has not come up in time. It has no vote, so it stays and may still do so. */
+/**
+ * Names a learner that has not come up in time. It has no vote, so it stays, and may still come up.
+ */
 export function failedJoin(input: PlanInput): Cause | undefined {
   const { cluster, state, nowMs } = input;
   const progress = progressOf(input);

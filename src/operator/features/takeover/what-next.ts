@@ -115,7 +115,7 @@ function parentUpgrades(
   const login = copies[root]
     ? ['user=root', `existingSecret=${root}`, 'secretPasswordKey=password']
     : ['user='];
-  // The release keeps its chart and version, so the line for another chart fails.
+  // The command uses the release's own chart and version, so the line for another chart fails.
   const fields = 's/^CHART: //p;s/^VERSION: /--version=/p';
   const chart = `$(helm get metadata -n ${namespace} ${release} | sed -n '${fields}')`;
   const upgrade = (repository: string, ...values: readonly string[]) =>

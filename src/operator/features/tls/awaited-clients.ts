@@ -3,7 +3,8 @@ import type { PlanInput } from '../../core/step.ts';
 
 /**
  * The CAs of the connected clients' certificates, or why they are not all known. A handshake does
- * not show which CAs a client trusts, so its certificate is the only sign that it has reloaded.
+ * not show which CAs a client trusts, so the client's own certificate is the only sign that it has
+ * reloaded its Secret.
  */
 export function clientAuthorities(input: PlanInput): {
   readonly known?: readonly string[];

@@ -1,4 +1,6 @@
-/** Client TLS for a cluster that begins with passwords, and whose manifest says nothing about it. */
+/**
+ * The default client TLS, for a cluster that begins with passwords and has no `spec.tls.client`.
+ */
 import { willRequireAuth } from '../../api/cluster/users.ts';
 import { stateOf } from '../../core/derive-state.ts';
 import { isBeingTakenOver } from '../../core/lifecycle.ts';
@@ -13,19 +15,23 @@ export function withDefaultClients(input: StepInput): StepInput {
 }
 
 /**
- * A cluster decides once, before its first member, and the status records that. If the status is
- * lost, the members show it. So no upgrade of the operator changes a cluster that runs.
+ * Whether the default applies. A cluster decides that once, before its first member, and the status
+ * records the decision. If the status is lost, the members' ports show it. So an upgrade of the
+ * operator never changes a running cluster.
  */
 function acceptsTls({ cluster: { spec, status }, observed }: StepInput): boolean {
   const stages = observed.workloads.map(({ tls }) => tls?.client ?? 'plain');
-  // Plain members stay plain, also if the status is lost or is older than they are.
+  // Plain members stay plain, even if the status is lost or is older than they are.
   if (stages.length > 0 && stages.every((stage) => stage === 'plain')) return false;
   if (status?.defaultClientTLS !== undefined) return true;
   if (status?.clusterID || spec.bootstrap?.adopt) return false;
   return spec.auth?.enabled === true || stages.includes('both');
 }
 
-/** The clients of older data have no CA, and may read only the address from their Secret. */
+/**
+ * Whether clients get https addresses. The clients of older data do not, because they have no CA,
+ * and may read only the address from their Secret.
+ */
 function namesHttps(input: StepInput): boolean {
   const { clusterID, defaultClientTLS: before } = input.cluster.status ?? {};
   const isReported = before && before === 'Advertised';

@@ -1,4 +1,4 @@
-/** Peer TLS for a manifest that says nothing about it. */
+/** The default peer TLS, for a manifest without `spec.tls.peer`. */
 import { defaultPeerTls, type TlsStage } from '../../api/cluster/tls.ts';
 import { willRequireAuth } from '../../api/cluster/users.ts';
 import type { Warning } from '../../api/cluster/warnings.ts';
@@ -24,7 +24,10 @@ import { peerSecretName } from '../../resources/tls-names.ts';
 import { waitingReport, windowWait } from '../maintenance/windows.ts';
 import { isPeerUnspecified, withPeerTls } from './secret-names.ts';
 
-/** Completes the spec, by the held update and the members' public reports. */
+/**
+ * Adds the default to the spec. It runs as `applyDefaults`, because it depends on the held update
+ * and on the members' public reports.
+ */
 export function withDefaultPeers(input: StepInput): StepInput {
   const stage = isPeerUnspecified(input.cluster) ? defaultStage(input) : 'plain';
   if (stage === 'plain') return input;
@@ -43,9 +46,12 @@ export const openPeerPort: Reporter = (input, outcome, { update }) => {
 };
 
 /**
- * The members themselves record the decision, so it outlives the status: a cluster that has peer
- * TLS keeps it. The ports begin to accept TLS with the restarts of an update, and go back with them
- * if that is rolled back or reverted. The restarts that close the ports need an open window again.
+ * The peer port's stage under the default. The members themselves record the decision, so it
+ * outlives the status: a cluster that has peer TLS keeps it.
+ *
+ * The ports begin to accept TLS with the restarts of an update, and stop again if that update is
+ * rolled back or reverted. The later restarts, which close the ports to plain text, wait for a
+ * maintenance window again.
  */
 function defaultStage(input: StepInput): TlsStage {
   const { cluster, observed } = input;
@@ -66,9 +72,9 @@ function defaultStage(input: StepInput): TlsStage {
 }
 
 /**
- * Without members, a cluster is new unless a status or volumes show earlier data. That starts as it
- * last ran, because its peer URLs change only with a quorum. A wrong guess is corrected once the
- * members have told their URLs.
+ * Whether a cluster without members starts with peer TLS. A new cluster does. If a status or
+ * volumes show earlier data, the cluster starts as it last ran, because its peer URLs can change
+ * only with a quorum. A wrong guess is corrected once the members have reported their URLs.
  */
 function startsSecured({ cluster, observed }: StepInput): boolean {
   const { clusterID, tlsStages } = cluster.status ?? {};
@@ -76,7 +82,8 @@ function startsSecured({ cluster, observed }: StepInput): boolean {
   if ((tlsStages?.peer ?? 'plain') !== 'plain' || volumes.some((one) => one.hasPeerTls))
     return true;
   if (clusterID) return false;
-  // The folders of `up` have no mark, but its certificates outlast its state.
+  // The folders of `up` carry no mark, but its certificates show peer TLS even if its state is
+  // lost.
   const isIssued = observed.tls?.secrets.some(
     ({ name, isOurs }) => isOurs && name === peerSecretName(cluster),
   );
@@ -87,7 +94,10 @@ function isUpdating({ requestedUpdate }: StepInput): boolean {
   return requestedUpdate?.isHeld === false && requestedUpdate.undone.length > 0;
 }
 
-/** Whether the peer port undoes what protects the client port. A takeover counts as a new cluster. */
+/**
+ * Whether an open peer port would bypass what protects the client port. A takeover counts as a new
+ * cluster.
+ */
 function isDueForPeerTls(cluster: EtcdCluster): boolean {
   const isTakeover = cluster.status?.takeover?.source !== undefined;
   // The default client TLS admits everyone, so it protects nothing once auth is off.
@@ -96,8 +106,9 @@ function isDueForPeerTls(cluster: EtcdCluster): boolean {
 }
 
 /**
- * Whether an update is about to restart its first member, as planned work on a sound cluster. One
- * that repairs the cluster must not need more, and a foreign member would have no certificate.
+ * Whether an update is about to restart its first member, as planned work on a healthy cluster. An
+ * update that repairs the cluster must not also depend on certificates, and a foreign member would
+ * have no certificate.
  */
 function beginsWithUpdate(input: StepInput): boolean {
   const { cluster, observed } = input;
@@ -112,7 +123,10 @@ function beginsWithUpdate(input: StepInput): boolean {
   return !hasForeign && voters(state).every(isHealthy);
 }
 
-/** Undefined unless the default has yet to close the peer port of a cluster that is due for it. */
+/**
+ * The warning that the peer port is open. Undefined unless the cluster should have the default peer
+ * TLS, and its port is not closed yet.
+ */
 export function openPortWarning(input: PlanInput): Omit<Warning, 'reason'> | undefined {
   const { cluster, settings, state } = input;
   const isHeld = wantedStage(cluster, 'peer') === 'both';
@@ -132,7 +146,10 @@ export function openPortWarning(input: PlanInput): Omit<Warning, 'reason'> | und
   };
 }
 
-/** Claims outlive the EtcdCluster, and tell its successor how to start. New ones have the mark. */
+/**
+ * Claims outlive the EtcdCluster, so they tell a later cluster whether to start with peer TLS. New
+ * claims are created with the mark.
+ */
 export const markVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { observed, state } = input;
   const isWanted = (state.tls.stages?.peer ?? 'plain') !== 'plain';

@@ -4,7 +4,10 @@
  */
 import type { ObservedPod } from '../../core/observed.ts';
 
-/** A pod is annotated a second time, because the first may overtake the kubelet's Secret watch. */
+/**
+ * A pod is annotated a second time after this long, because the first annotation may reach the
+ * kubelet before the Secret's change does.
+ */
 const AGAIN_MS = 10_000;
 /** The time that a prompted kubelet gets to write the files, and the member to read them. */
 const RELOAD_MS = 15_000;

@@ -84,7 +84,10 @@ function tlsReady(input: PlanInput): BareCondition | undefined {
   return portsVerdict(input);
 }
 
-/** A cluster without members, as in hibernation or a restore, is judged by how they will start. */
+/**
+ * A cluster without members, as in hibernation or a restore, is judged by how its members will
+ * start.
+ */
 function portsVerdict(input: PlanInput): BareCondition {
   const { cluster, observed, state } = input;
   const { stages } = state.tls;
@@ -170,7 +173,10 @@ function restartNotices(input: PlanInput): readonly Action[] {
     : [];
 }
 
-/** The default accepts plaintext for good, and the status names the clients that log in over it. */
+/**
+ * Whether the manifest itself allows plaintext. The default always allows it, and the status then
+ * names the clients that log in over it instead.
+ */
 function asksForPlaintext({ spec }: EtcdCluster): boolean {
   return spec.tls?.client?.allowPlaintext === true && !spec.tls.client.isDefault;
 }
@@ -183,7 +189,9 @@ function plaintextWarning({ cluster }: PlanInput): string | undefined {
   );
 }
 
-/** The members whose ports are not yet as the spec says, although their stage is. */
+/**
+ * The members that do not run with the spec's TLS settings yet, although the ports' stage is right.
+ */
 function membersBehind({ cluster, observed, state, nowMs }: PlanInput): readonly string[] {
   const asksClients = cluster.spec.tls?.client?.clientCertAuth === true;
   const { stages } = state.tls;
@@ -202,7 +210,7 @@ function membersBehind({ cluster, observed, state, nowMs }: PlanInput): readonly
   return [...new Set([...workloads, ...pods].map(({ memberName }) => memberName))];
 }
 
-/** A record outlasts a problem of its source, and a time without TLS. */
+/** A port's record is kept while its source has a problem, and while the port has no TLS. */
 function authoritiesOf(input: PlanInput): EtcdClusterStatus['tlsAuthorities'] {
   const before = input.cluster.status?.tlsAuthorities;
   const { records = {} } = certificatesOf(input) ?? {};

@@ -35,7 +35,7 @@ export type CertificateInput = ObservedTls & {
   /** Where the client Service is reached from outside. */
   readonly externalHosts?: readonly string[];
   readonly pods?: readonly ObservedPod[];
-  /** The IDs of the connected clients' CAs; absent if that of any client is unknown. */
+  /** The IDs of the connected clients' CAs; absent if the CA of any client is unknown. */
   readonly clientAuthorities?: readonly string[] | undefined;
   /** When the certificates of each user were last revoked, in seconds. */
   readonly revocations?: ReadonlyMap<string, number>;
@@ -53,7 +53,7 @@ export type CertificatePlan = {
   readonly clientRotation: Rotation | undefined;
   /** Absent for a port whose source has a problem. */
   readonly records: Readonly<Partial<Record<TlsPort, TrustRecord>>>;
-  /** What is happening to CAs that are replaced without the usual overlap; '' if none is. */
+  /** The progress of replacing CAs without the usual overlap; '' if no CA is being replaced. */
   readonly replacement: string;
   readonly deliveries: readonly Delivery[];
 };
@@ -152,7 +152,10 @@ function awaitedClients({ cluster, clientAuthorities }: CertificateInput): Await
   return { authorities: clientAuthorities, unusedSinceMs };
 }
 
-/** The CA's own Secret may be the only one that survives, so its record lists no removed CA. */
+/**
+ * Updates the record on the CA's own Secret. That Secret may be the only one that survives, so its
+ * record must not list a removed CA.
+ */
 function recordRemoval(
   input: CertificateInput,
   port: TlsPort,
@@ -180,8 +183,8 @@ function userSecrets(input: CertificateInput, leaf: PairPlan | undefined): Desir
 }
 
 /**
- * For a day after a revocation of its name, a new certificate is not backdated. Members would
- * refuse it, here or at a standby that has revoked the name a little later.
+ * For a day after its name was revoked, a new certificate is not backdated. Otherwise members would
+ * refuse it, here or in a replica that has revoked the name a little later.
  */
 function desiredSecret(
   { secrets, revocations, nowMs }: CertificateInput,

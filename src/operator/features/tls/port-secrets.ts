@@ -24,7 +24,7 @@ import { caId, caIds, type Trust } from './trust-record.ts';
 /** A Secret, and the certificate that it should have now. */
 export type DesiredSecret = TlsSecret & {
   readonly leaf: PairPlan;
-  /** Members refuse a certificate with this name that became valid earlier. */
+  /** Members refuse a certificate with this name that became valid before this time. */
   readonly revokedBeforeMs?: number;
 };
 
@@ -35,7 +35,7 @@ export type PortPlan = {
   readonly change: Rotation | undefined;
   /** While a CA is replaced without the usual overlap: the step that the members are taking. */
   readonly urgentStep: string | undefined;
-  /** How far that step has reached them. */
+  /** How far that step has reached the members' pods. */
   readonly delivery: Delivery | undefined;
 };
 
@@ -52,12 +52,16 @@ type PortTlsFields = Readers & {
 };
 
 /**
- * Moves the Secrets of one port towards the wanted certificates and CAs. A CA is rotated in
- * steps: all parties trust the new one too, it signs the clients' certificates, it signs the
- * members', and the old one is removed. Parties that are one step apart trust each other, and what
- * a client loads after the second step works to the end. If the old CA is withdrawn, the new one
- * signs all at once and only the members are waited for. Each step is derived from the Secrets, so
- * an operator crash or a second rotation midway does no harm.
+ * Moves the Secrets of one port towards the wanted certificates and CAs. A CA is rotated in steps:
+ * 1. All parties trust the new CA as well as the old CA.
+ * 2. The new CA signs the clients' certificates.
+ * 3. The new CA signs the members' certificates.
+ * 4. The old CA is removed.
+ *
+ * Parties that are one step apart trust each other, and what a client loads after step 2 works to
+ * the end. If the old CA is withdrawn, the new CA signs all certificates at once, and only the
+ * members are waited for. Each step is derived from the Secrets, so an operator crash or a second
+ * rotation midway does no harm.
  */
 export function planPort(port: PortTlsFields, nowMs: number): PortPlan {
   const { mounted, users, caBundle, trust } = port;
@@ -68,7 +72,8 @@ export function planPort(port: PortTlsFields, nowMs: number): PortPlan {
   const states = [...mounted, ...users].map((secret) => stateOf(secret, known, nowMs));
   const [members] = states as [State];
   const isWithdrawing = known.some((ca) => trust.isWithdrawn(caId(ca)));
-  // After a loss or a restore of Secrets, members may hold files that the next ones do not fit.
+  // After Secrets were lost or restored, members may hold files that do not trust the next
+  // certificates.
   const isAbrupt =
     without(members.bundle, known).length > 0 ||
     (members.isUseless && trust.ids.some((id) => !caIds(caBundle).includes(id)));
@@ -112,11 +117,12 @@ function rotationOf(
   const loadedMs = (isBundleDue ? nowMs : members.changedMs) + secretSyncMs;
   const settledMs = Math.max(...states.map(({ changedMs }) => changedMs)) + settleMs;
   const isSigned = !changesSigner(members);
-  // Clients with certificates that the operator does not issue must wait for the members too.
+  // Clients whose certificates the operator does not issue must also wait until the members trust
+  // the new CA.
   const isEarly = clients.length > 0 && !isSigned && nowMs < loadedMs;
   const later = isSigned ? 'removal' : 'members';
   const step = isEarly || clients.some(changesSigner) ? 'clients' : later;
-  // A source may go on listing the CA that the members' certificate is leaving.
+  // A source may still list the CA that will no longer sign the members' certificate.
   const stopsSigning = (ca: X509Certificate) =>
     !isSigned && isTrusted(members.chain, [ca]) && !isSignedBy(members.leaf, [ca]);
   const kept = caIds(caBundle);
@@ -180,7 +186,7 @@ type State = DesiredSecret & {
 function stateOf(wanted: DesiredSecret, known: readonly X509Certificate[], nowMs: number): State {
   const { found, leaf, pair, own, chain, bundle } = wanted;
   const isExpired = own === undefined || nowMs >= own.validToDate.getTime();
-  // A CA's own constraints may refuse what it signs. Reissuing would not mend that.
+  // A CA's own constraints may make what it signs invalid. Reissuing would not fix that.
   const signers = leaf.kind === 'issue' ? signerOf(leaf) : [];
   const isOrphaned = !isTrusted(chain, known) && !signers.some((ca) => own?.verify(ca.publicKey));
   const isPairUseless = isExpired || !isKeyFor(pair) || isOrphaned;

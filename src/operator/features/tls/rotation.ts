@@ -11,7 +11,9 @@ export type RotationStep = 'clients' | 'members' | 'removal';
 export type Rotation = {
   readonly step: RotationStep;
   readonly atMs: number;
-  /** The IDs of the CAs that clients must leave. A new intermediate of the same root has none. */
+  /**
+   * The IDs of the CAs that clients must stop using. Empty for a new intermediate of the same root.
+   */
   readonly outgoing: readonly string[];
   /** Whether the step waits for clients. `atMs` is then the latest time for it. */
   readonly isHeld: boolean;
@@ -21,7 +23,7 @@ export type Rotation = {
 
 /** The evidence for `awaitClients`. */
 export type AwaitedClients = {
-  /** The CAs of all connected clients; undefined if that of any is unknown. */
+  /** The CAs of all connected clients; undefined if the CA of any client is unknown. */
   readonly authorities: readonly string[] | undefined;
   readonly unusedSinceMs: number | undefined;
 };
@@ -31,9 +33,9 @@ export type RotationFacts = {
   readonly outgoing: readonly X509Certificate[];
   /** The members' current certificate with its chain. It cannot be renewed without the old key. */
   readonly membersChain: readonly X509Certificate[];
-  /** When the members have read the last change of their Secret. */
+  /** When the members will have read the last change of their Secret. */
   readonly loadedMs: number;
-  /** When everybody has had the usual time to read the last change of any Secret. */
+  /** When all parties will have had the usual time to read the last change of any Secret. */
   readonly settledMs: number;
   readonly secretSyncMs: number;
   readonly awaited: AwaitedClients | undefined;
@@ -51,7 +53,10 @@ export function scheduleRotation(facts: RotationFacts, nowMs: number): Rotation 
   return { step, atMs, outgoing, isHeld: releasedMs === Infinity, unusedSinceMs };
 }
 
-/** No wait lets the members serve an expired certificate, which would cut off every client. */
+/**
+ * The latest time for a step. Waiting must never let the members serve an expired certificate,
+ * which would cut off every client.
+ */
 function latestMs({ step, outgoing, membersChain, secretSyncMs }: RotationFacts): number {
   const endOf = ({ validToDate }: X509Certificate) => validToDate.getTime();
   const caEndMs = outgoing.length > 0 ? Math.max(...outgoing.map(endOf)) : Infinity;

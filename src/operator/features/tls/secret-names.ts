@@ -29,7 +29,7 @@ export function isPeerUnspecified({ spec: { tls } }: EtcdCluster): boolean {
   return tls?.peer === undefined && !tls?.isPeerDisabled;
 }
 
-/** The cluster as it is once the default applies. */
+/** The cluster with the default peer TLS applied. */
 export function withPeerTls<Cluster extends EtcdCluster>(
   cluster: Cluster,
   peer = defaultPeerTls,
@@ -42,7 +42,7 @@ export function isClientUnspecified({ spec: { tls } }: EtcdCluster): boolean {
   return tls?.client === undefined && !tls?.isClientDisabled;
 }
 
-/** The cluster as it is once that default applies. */
+/** The cluster with the default client TLS applied. */
 export function withClientTls<Cluster extends EtcdCluster>(
   cluster: Cluster,
   namesHttps: boolean,
@@ -83,8 +83,8 @@ export function sourceSecrets(cluster: EtcdCluster, port: TlsPort): readonly str
 
 /**
  * The Secrets to observe, which is empty for a cluster that wants no TLS. Only the pass knows
- * whether the defaults apply, so their Secrets are among them. While any member still uses TLS, the
- * operator needs the mounted Secrets to reach or recreate it, whatever the spec says now.
+ * whether the defaults apply, so the defaults' Secrets are included. While any member still uses
+ * TLS, the operator needs the mounted Secrets to reach or recreate it, whatever the spec says now.
  */
 export function secretNames(given: EtcdCluster, hasSecuredMembers: boolean): readonly string[] {
   const mayBegin = !given.status?.clusterID && (given.spec.auth?.enabled || hasSecuredMembers);

@@ -24,8 +24,8 @@ import { securedPorts } from './secret-names.ts';
 
 /**
  * Switches peer URLs between http and https while all members accept both. It changes one URL at a
- * time, and only while every member is healthy and updated, since any other could be cut off.
- * If all accept only TLS, an http URL is unreachable, and is corrected at once.
+ * time, and only while every member is healthy and updated, because any other member could be cut
+ * off. If all members accept only TLS, an http URL is unreachable, and is corrected at once.
  */
 export const changePeerUrls = phaseRequester(
   { kind: 'Update', cause: 'TLS', phase: 'Waiting' },
@@ -80,7 +80,7 @@ export const ensureCertificates = subReconciler(
   },
 );
 
-/** Has the kubelets refresh the members' files at each step of an urgent change of CA. */
+/** Prompts the kubelets to refresh the members' files at each step of an urgent change of CA. */
 export const deliverCertificates = subReconciler({ order: 'Certificates' }, (input) => {
   const { replacement = '', deliveries = [] } = certificatesOf(input) ?? {};
   const reason = 'IssuingCertificates';

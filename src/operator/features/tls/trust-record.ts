@@ -19,7 +19,10 @@ import { oncePer } from '../../resources/memoize.ts';
 import { caSecretName, secretAnnotations } from '../../resources/tls-names.ts';
 import { mountedSecrets } from './secret-names.ts';
 
-/** A CA is identified by its key: that is what leaks, and a renewed certificate may keep it. */
+/**
+ * A CA is identified by its key, because it is the key that leaks, and a renewed certificate may
+ * keep the key.
+ */
 export const caId = oncePer((ca: X509Certificate): string => {
   let bytes = ca.raw;
   try {
@@ -45,7 +48,10 @@ export function caIdsToReplace({ metadata }: EtcdCluster): readonly string[] {
 
 export class Trust {
   readonly #record: TrustRecord;
-  /** The time of a changed record. It is later than all before it, whatever the clock says. */
+  /**
+   * The version for a changed record: a time that is later than all earlier versions, whatever the
+   * clock says.
+   */
   readonly #nextMs: number;
   readonly #asked: readonly string[];
 
@@ -91,7 +97,7 @@ export class Trust {
     return this.has(own) || changedMs > this.#record.version;
   }
 
-  /** The record once these CAs are the trusted ones. */
+  /** The record after `trusted` has become the list of trusted CAs. */
   recordWith(trusted: readonly string[]): TrustRecord {
     const before = this.#record;
     const asked = this.ids.filter((id) => this.isWithdrawn(id) && !before.withdrawn.includes(id));

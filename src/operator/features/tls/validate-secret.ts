@@ -87,7 +87,10 @@ export function expiryWarning(
   return teller(secret)('Expiring', `it expires on ${own.validTo}, and has not been renewed`);
 }
 
-/** When the last sixth of its life begins. An issuer may give a shorter life than was asked for. */
+/**
+ * When the last sixth of the certificate's life begins, but at most `withinMs` before its end. An
+ * issuer may give a shorter life than was asked for.
+ */
 export function overdueMs(
   { validFromDate, validToDate }: Pick<X509Certificate, 'validFromDate' | 'validToDate'>,
   withinMs: number,

@@ -33,7 +33,7 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
     );
   }
   if (failure === undefined) return undefined;
-  // The hash includes the annotation, so this value is always a new one.
+  // The hash includes the annotation, so this value always differs from the present value.
   const command = settings.advice.annotate(cluster, retryAnnotation, specHash.slice(0, 8));
   const retry = { action: 'Correct the spec, or try it again', command };
   if (phase === 'BackingUp') {
@@ -58,7 +58,7 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
 
 /**
  * What to do if a member that the quorum needs has no image that both runs and opens its data. The
- * spec may name a working one already, and then only `retry` ends the rollback.
+ * spec may already name a working image, and then only `retry` ends the rollback.
  */
 export function blockedByData(
   input: PlanInput,
@@ -89,7 +89,7 @@ export function blockedByData(
   );
 }
 
-/** A policy may be newer than the last good template. */
+/** Whether the API server refuses the last good template, as it may under a newer policy. */
 function isRefusedOldTemplate(input: PlanInput, member: MemberState): boolean {
   const { name, workload, isUpdated } = member;
   if (input.requestedUpdate?.isHeld !== true || workload === undefined) return false;

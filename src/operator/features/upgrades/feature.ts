@@ -13,7 +13,10 @@ import { withHeldSpec } from './held-spec.ts';
 import { awaitCanary, awaitUpdate, backUpFirst } from './steps.ts';
 import { mayRestoreQuorum, updateOf } from './update.ts';
 
-/** A manifest that was reverted by hand has no update that would explain the outage. */
+/**
+ * Explains an outage on data that is too new. A manifest that was reverted by hand has no update
+ * that would explain it.
+ */
 function newerData(input: PlanInput): Cause | undefined {
   if (updateOf(input)?.phase === 'RolledBack') return undefined;
   return blockedByData(
@@ -40,7 +43,7 @@ const report: Reporter = (input, outcome, soFar) => {
     status: {
       dataImages,
       update,
-      // A template is good only after its canary time, also in a cluster of one.
+      // A template counts as good only after its canary time, even in a cluster of one member.
       lastGoodTemplate: cluster.status?.lastGoodTemplate,
       ...(requestedUpdate?.isHeld && { updatedMembers: 0 }),
     },
@@ -48,7 +51,7 @@ const report: Reporter = (input, outcome, soFar) => {
   };
 };
 
-/** A new image waits for its backup even in an outage that it might end. */
+/** A new image waits for its backup even during an outage that the image might end. */
 function outageRemedies(input: PlanInput, { phase }: UpdateStatus): readonly Remedy[] {
   if ((phase !== 'Pending' && phase !== 'BackingUp') || !mayRestoreQuorum(input)) return [];
   return [

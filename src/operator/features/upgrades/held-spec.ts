@@ -39,7 +39,7 @@ export function withHeldSpec(input: StepInput): StepInput {
   const before = status?.update;
   const isGated =
     updateStrategy?.backup !== undefined || (spec.maintenance?.windows ?? []).length > 0;
-  // A change during a rollout may be its correction, and waits for nothing.
+  // A change during a rollout may be a correction, and so waits for no backup or window.
   const isHeld =
     (before?.phase === 'RolledBack' && before.specHash === specHash) ||
     (isGated && !isRollingOut(before) && !hasSameSettings({ ...asked, image }, good));

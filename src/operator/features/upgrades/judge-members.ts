@@ -25,7 +25,10 @@ import { isAlive, listedVoters } from '../../core/voting-status.ts';
 
 /** Decides whether a member's failure is caused by its new template. */
 
-/** The members that have the new template. One that is down for another cause starts afresh. */
+/**
+ * The members that have the new template. A member that is down for another cause is left out, so
+ * its time starts again afterwards.
+ */
 export function changedMembers(
   input: PlanInput,
   before: readonly ChangedMember[],
@@ -44,7 +47,8 @@ export function changedMembers(
   const voters = listedVoters(state, cluster);
   const answering = voters.filter(({ member }) => member?.report !== undefined);
   const lacksVoters = !hasQuorum(state) && answering.length < quorumOf(voters.length);
-  // A learner that outlives the quorum's volumes may have been promoted unseen, and have the data.
+  // If the voters' volumes are lost, a surviving learner may have been promoted unseen, and have
+  // the data.
   const isLearner = (name: string) => recorded.some((one) => one.name === name && one.isLearner);
   const mayReturn =
     state.membership.kind === 'unknown'
@@ -53,7 +57,8 @@ export function changedMembers(
   const mayJoin = !startsAlone(input) && mayReturn;
   return judged.flatMap(({ name, pod, report, verdict }) => {
     const isHealthy = verdict.state === 'Healthy';
-    // Without a quorum a voter answers but does not get ready, and a new member exits.
+    // Without a quorum, a voter answers but does not become ready, and a new member exits. Neither
+    // is the template's fault.
     const isJoining = mayJoin && isLearner(name);
     const isWaitingForQuorum =
       report !== undefined || (isJoining && !(pod && cannotPullImage(pod)));
@@ -72,7 +77,10 @@ export function startsAlone({ cluster, state }: PlanInput): boolean {
   return isRecovering(cluster) || !state.hasFormed;
 }
 
-/** A member that must keep its image can fail the rest of the template, but is no canary. */
+/**
+ * A member that must keep its image can still fail on the rest of the template, but does not count
+ * as a canary.
+ */
 function isChanged(input: PlanInput, member: MemberState): boolean {
   const { template } = input.state;
   const { workload, isUpdated } = member;
@@ -82,7 +90,10 @@ function isChanged(input: PlanInput, member: MemberState): boolean {
   return isUnproven(input, member) && hasSameSettings(workload.template, { ...template, image });
 }
 
-/** A dead node, a lost, full or refused volume, a stop, loading data, or an operator that is cut off. */
+/**
+ * Whether the member is down for a cause other than the template: a dead node, a lost, full or
+ * refused volume, a stop, loading data, or an operator that is cut off.
+ */
 function hasOtherCause(input: PlanInput, member: MemberState): boolean {
   const { workload, pod, report, isRemoved, verdict } = member;
   if (isHealthy(member)) return false;
@@ -92,7 +103,8 @@ function hasOtherCause(input: PlanInput, member: MemberState): boolean {
   if (pod === undefined) return false;
   const isRestoring = pod.restoringSinceMs !== undefined && !cannotPullImage(pod);
 
-  // Without a quorum, a local list or the status shows that it ends because it was removed.
+  // Without a quorum, a local list or the status shows that the member exits because it was
+  // removed.
   const hasLeft =
     (input.state.membership.kind === 'local' && member.entry === undefined) ||
     input.cluster.status?.members.find(({ name }) => name === member.name)?.phase === 'Removing';
@@ -126,7 +138,7 @@ export function failsAtMs({ cluster, state }: PlanInput, { name, since }: Change
   return Date.parse(since) + Math.max(reconcileLimits.downMsMin, isQuick ? 0 : deadlineMs);
 }
 
-/** A pod without a node is not, because an autoscaler may need minutes to add one. */
+/** A pod without a node does not count, because an autoscaler may need minutes to add a node. */
 function isUnstartable({ workload, pod }: MemberState): boolean {
   if (workload?.refusal !== undefined) return true;
   return pod !== undefined && isStuck(pod) && !isUnschedulable(pod);

@@ -14,7 +14,7 @@ const subject = { kind: 'Update', cause: 'Template' } as const;
 
 /**
  * Blocks all planned operations while a healthy canary is observed; the gate already does so for an
- * unhealthy one. A missing voter is added first.
+ * unhealthy canary. A missing voter is added first.
  */
 export const awaitCanary = requester({ order: 'Template', needs: ['quorum'] }, (input) => {
   const { cluster, state } = input;
@@ -31,7 +31,10 @@ export const awaitCanary = requester({ order: 'Template', needs: ['quorum'] }, (
   ];
 });
 
-/** The backup's name is in the status before it is created, so a crash here makes no second one. */
+/**
+ * The backup's name is in the status before the backup is created, so a crash here makes no second
+ * backup.
+ */
 export const backUpFirst = subReconciler({ needs: ['quorum'] }, (input) => {
   const update = updateOf(input);
   const place = backupTargetOf(input);

@@ -33,7 +33,7 @@ export const updateOf = oncePer((input: PlanInput): UpdateStatus | undefined => 
   const good = lastGoodOf(cluster);
   const before = cluster.status?.update;
   if (requestedUpdate === undefined || good === undefined) return undefined;
-  // What happens to the members of a paused cluster is not the template's doing.
+  // What happens to the members of a paused cluster is not the template's fault.
   if (haltReasonOf(cluster) !== undefined) return before && { ...before, members: [] };
   const { specHash, isHeld } = requestedUpdate;
   const same = before?.specHash === specHash ? before : undefined;
@@ -52,8 +52,9 @@ export const updateOf = oncePer((input: PlanInput): UpdateStatus | undefined => 
 function awaitStart(input: PlanInput, update: UpdateStatus): UpdateStatus {
   const { cluster, state, nowMs, requestedUpdate } = input;
   const begun = { ...update, phase: 'Canary', failure: undefined } as const;
-  // A cluster that is down can give no backup, and more memory, say, may be what it lacks.
-  // A new image still waits for its backup, unless the old one cannot run on the data anyway.
+  // A cluster that is down can give no backup, and the update, such as more memory, may be what it
+  // needs. A new image still waits for its backup, unless the old image cannot run on the data
+  // anyway.
   const needsBackup =
     requestedUpdate?.isNewImage === true &&
     cluster.spec.updateStrategy?.backup !== undefined &&
@@ -83,7 +84,10 @@ export function mayRestoreQuorum(input: PlanInput): boolean {
   return state.members.some(mayNeedNewTemplate);
 }
 
-/** What a pending update waits for. Begun beside an absent member, it would outlast its window. */
+/**
+ * What a pending update waits for. An update that began while a member is down would outlast its
+ * maintenance window.
+ */
 export function startWaitReason(input: PlanInput): string | undefined {
   const { cluster, state } = input;
   // While the template in force cannot start, the successor of a lost or damaged voter may need the
@@ -93,7 +97,7 @@ export function startWaitReason(input: PlanInput): string | undefined {
   const absent = voters(state).find(
     (one) => !isHealthy(one) && !mayNeedNewTemplate(one) && !awaitsSuccessor(one),
   );
-  // So may a successor that a hibernation waits for.
+  // A successor that a hibernation waits for may need the update too.
   const staysUp = isNeeded && conditionIn(cluster.status, 'Hibernated')?.reason === 'Waiting';
   const isServing = (staysUp || !cluster.spec.hibernate) && meetsPreconditions(input, 'quorum');
   if (mayRestoreQuorum(input))

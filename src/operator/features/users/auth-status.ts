@@ -4,8 +4,9 @@ import { type ObservedAccess, passwordId, requiresAuth } from '../../core/observ
 import { reportedRevocations } from './revocations.ts';
 
 /**
- * Records what etcd last said of authentication. Removing `spec.auth` leaves it on, and only this
- * record then names root's Secret. It ends once etcd says that authentication is off.
+ * Records what etcd last said about authentication. Removing `spec.auth` leaves authentication on,
+ * and only this record then names root's Secret. The record ends once etcd says that authentication
+ * is off.
  */
 export function authStatus(
   cluster: EtcdCluster,
@@ -19,8 +20,8 @@ export function authStatus(
   if (!enabled && auth === undefined && before === undefined) return undefined;
   const { name } = rootSecret(cluster);
   const known = hasRootPassword(cluster, access) ? name : before?.rootSecret;
-  // A status that was lost must not hide that root's Secret has another password than etcd.
-  // A missing Secret matters only where backups need a password, as the operator itself does.
+  // A lost status must not hide that the password in root's Secret differs from etcd's. A missing
+  // Secret matters only if backups need a password, which they do if the operator does.
   const { kind } = rootPasswordState(cluster, access) ?? {};
   const isWrong = enabled && (kind === 'other' || (kind === 'missing' && access?.hasToken));
   const secret = known ?? (auth?.enabled || isWrong ? name : undefined);

@@ -10,7 +10,10 @@ import { revocationsOf } from './revocations.ts';
 /** The inputs that determine whether the client ports use TLS. */
 export type ClientPorts = Pick<Observed, 'tls' | 'workloads'>;
 
-/** A merge patch of a Secret's keys: null removes one, and undefined leaves one that is unknown. */
+/**
+ * A merge patch of a Secret's keys: null removes a key, and undefined leaves an unknown key as it
+ * is.
+ */
 type Texts = Readonly<Record<string, string | null | undefined>>;
 
 /** All that one EtcdUser's application needs to connect. */
@@ -18,7 +21,10 @@ export type UserConnection = {
   readonly user: EtcdUser;
   readonly secretName: string;
   readonly texts: Texts;
-  /** Whether it works. A Secret is created no earlier, because pods wait only until it exists. */
+  /**
+   * Whether the connection works. The Secret is created only then, because pods wait only until it
+   * exists.
+   */
   readonly isComplete: boolean;
 };
 
@@ -52,7 +58,7 @@ export function connectionSecretName({ clusterRef, metadata }: EtcdUser): string
   return `${clusterRef}-${metadata.name}-connection`;
 }
 
-/** A later user of a name waits for a certificate of its own. */
+/** A later user with the same name waits for its own certificate, and never gets a revoked one. */
 function unlessRevoked(texts: Texts, beforeSeconds: number | undefined): Texts {
   if (beforeSeconds === undefined) return texts;
   const [own] = readCertificates(texts[tlsFiles.certificate] ?? '');
@@ -81,8 +87,8 @@ function tlsTexts(
   }
   const pem = copy(shared, tlsFiles.certificate)[tlsFiles.certificate] ?? '';
   const named = /^CN=(.*)/m.exec(readCertificates(pem)[0]?.subject ?? '')?.[1];
-  // A request without a token acts as the certificate's user, who must have no further role.
-  // cert-manager needs some name, and gets that of the Secret.
+  // A request without a token acts as the user that the certificate names, so that user must have
+  // no role beyond this user's. cert-manager needs some name, and gets the Secret's name.
   const addsNoRole = (one: DesiredUser) =>
     one.name === named && one.roles.every((role) => user.roles.includes(role));
   const lent =

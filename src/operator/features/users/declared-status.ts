@@ -57,7 +57,10 @@ export function canRemoveFinalizer(
   return access.found !== undefined && gap?.changes.length === 0;
 }
 
-/** These need a person. A missing cluster or Secret may be part of the same release. */
+/**
+ * The reasons that need a person. A missing cluster or Secret is not among them, because it may be
+ * applied a moment later.
+ */
 const blockingReasons = [
   ...['SecretInvalid', 'NotPermitted', 'OperatorRefused', 'NoLogins'],
   ...['NameTaken', 'NameReserved', 'Refused', 'NoCredentials'],

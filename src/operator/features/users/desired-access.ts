@@ -80,7 +80,10 @@ export function desiredAccess(
   };
 }
 
-/** A later user of the same name must not inherit a generated password, unless this one stays. */
+/**
+ * A generated password is deleted with its EtcdUser, so that a later user of the same name does not
+ * inherit it. With `Retain` the user stays, and so does the password.
+ */
 function passwordSourceOf(user: EtcdUser): SecretSource | undefined {
   if (user.passwordSecretRef === undefined) return undefined;
   const { generate, ...secret } = user.passwordSecretRef;
@@ -101,7 +104,7 @@ function rootOf(cluster: EtcdCluster): DesiredUser {
   return { name: rootUser, roles: [rootRole], secret: rootSecret(cluster), by: undefined };
 }
 
-/** The users to check in etcd. Backups log in as root, also where the spec does not manage it. */
+/** The users to check in etcd. Backups log in as root, even if the spec does not manage root. */
 export function withRoot(
   cluster: EtcdCluster,
   users: readonly DesiredUser[],
@@ -113,7 +116,10 @@ export function operatorSecret({ metadata }: EtcdCluster): SecretSource {
   return { name: `${metadata.name}-operator-user`, key: 'password', isOurs: true };
 }
 
-/** A certificate must end with its EtcdUser, so that user is deleted before a successor gets it. */
+/**
+ * Whether an object that is being deleted yields its name to another object. A certificate must end
+ * with its EtcdUser, so such a user is deleted in etcd before a successor gets the name.
+ */
 function givesWay(one: Declared): boolean {
   const { isBeingDeleted, finalizers } = one.metadata;
   const hasCertificate = one.kind === 'EtcdUser' && one.passwordSecretRef === undefined;
@@ -121,7 +127,10 @@ function givesWay(one: Declared): boolean {
   return isBeingDeleted && !(hasCertificate && endsItsUser);
 }
 
-/** As a rule, an object that is being deleted gives way to one that stays. */
+/**
+ * Chooses one object for each name. As a rule, an object that is being deleted yields to an object
+ * that stays.
+ */
 function chosen<T extends Declared>(
   objects: readonly T[],
   nameOf: (object: T) => string,

@@ -46,7 +46,10 @@ const report: Reporter = (input, _, soFar) => {
   };
 };
 
-/** The API server keeps such a role where it is stored, and refuses it at any other site. */
+/**
+ * The API server keeps such a role where it is already stored, but would refuse it at any other
+ * site.
+ */
 function emptyPrefixes({ observed }: PlanInput): readonly Warning[] {
   const names = (observed.access?.roles ?? [])
     .filter(({ permissions }) => permissions.some(({ prefix }) => prefix === ''))
@@ -58,7 +61,7 @@ function emptyPrefixes({ observed }: PlanInput): readonly Warning[] {
   return warn('EmptyRolePrefix', `${what}. A rebuild would refuse it: write allKeys: true`);
 }
 
-/** Without `spec.auth` the operator sets no password, so only a person can mend root's. */
+/** Without `spec.auth` the operator sets no password, so only a person can fix root's password. */
 function lostRootPassword({ cluster, observed, settings }: PlanInput): readonly Warning[] {
   const { spec, status } = cluster;
   const name = status?.auth?.rootSecret;
@@ -73,7 +76,8 @@ function lostRootPassword({ cluster, observed, settings }: PlanInput): readonly 
 /** Reconciles users, roles and the authentication setting. Its problems block no other step. */
 export const changeUsers = subReconciler({ needs: ['quorum'] }, (input) => {
   const { cluster, observed } = input;
-  // Without a login, a new Secret would only be in the way of an old one that is put back.
+  // Without a login no Secret is generated, because it would be in the way of an old Secret that a
+  // person puts back.
   if (input.state.isLoginRefused && !observed.access?.found) return awaitLogin(input) ?? proceed;
   const change = observed.access && planAccess(cluster, observed.access).change;
   if (change === undefined) return proceed;
@@ -81,7 +85,7 @@ export const changeUsers = subReconciler({ needs: ['quorum'] }, (input) => {
   return act('ChangingAccess', [accessAction(change), notice]);
 });
 
-/** The operator knows four passwords at most, and each pass tries one. */
+/** The operator knows at most four passwords, and each pass tries one of them. */
 const LOGINS_MS = 30_000;
 
 /** Brings the next pass forward while a password is left to try. */
@@ -105,7 +109,7 @@ export const users: Feature = {
     (observed.access?.users ?? []).some(({ status: own }) =>
       own?.secretCopies?.some(({ state }) => state !== 'Delivered'),
     ) ||
-    // A failover needs a valid token. Only etcd's default one outlasts a rest.
+    // A failover needs a valid token, and only etcd's default token is sure to outlast a rest.
     ['auth-token', 'auth-token-ttl'].some(
       (flag) => optionValue(cluster.spec.etcdOptions, flag) !== undefined,
     ),

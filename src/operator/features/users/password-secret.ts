@@ -10,7 +10,9 @@ const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789'
 /** This length gives 190 bits of entropy. */
 const passwordLength = 32;
 
-/** A Secret with a random password. access-reconciler.ts sets the owner of a built-in user's. */
+/**
+ * A Secret with a random password. For a built-in user, access-reconciler.ts sets the owner later.
+ */
 export function passwordSecret(
   cluster: EtcdCluster,
   { user, secret }: { readonly user: string; readonly secret: SecretSource },

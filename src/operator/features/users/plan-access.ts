@@ -25,9 +25,9 @@ export type AccessDiff = {
 export type AccessPlan = {
   /** The next mutation; undefined when nothing can or need be done. */
   readonly change: AccessChange | undefined;
-  /** The gap in the cluster's built-in users and in whether authentication is enabled. */
+  /** The difference in the cluster's built-in users, and in whether authentication is enabled. */
   readonly own: AccessDiff;
-  /** The gap of each EtcdRole and EtcdUser, by UID. */
+  /** The difference of each EtcdRole and EtcdUser, by UID. */
   readonly declared: ReadonlyMap<string, AccessDiff>;
 };
 
@@ -65,7 +65,7 @@ export function planAccess(
     const { uid, isBeingDeleted } = user.by.metadata;
     const entry: AccessDiff = { changes: record?.changesFor(user) ?? [], problem: undefined };
     entries.push(...entry.changes);
-    // A missing entry is no drift, but the finalizer waits for its removal.
+    // A missing entry in the record is not drift, but the finalizer waits for the entry's removal.
     declared.set(uid, isBeingDeleted ? joined([gapOf(user), entry]) : gapOf(user));
   }
   const toSwitch = switching(cluster, found);
@@ -86,8 +86,9 @@ export function planAccess(
 }
 
 /**
- * A permission that moves to another role must not be missing meanwhile, or the user's watches end.
- * A user gets a role early only if the role has nothing to give up, and its password is settled.
+ * Orders grants before revocations. A permission that moves to another role must not be missing
+ * meanwhile, or the user's watches end. A user gets a role early only if that role has no
+ * permission left to lose, and the user's password needs no change.
  */
 function grantsFirst(
   diffs: readonly AccessDiff[],
@@ -175,8 +176,8 @@ function gapOfUser(
 }
 
 /**
- * Whether a password may be generated. While etcd refuses the operator, an administrator may
- * supply root's password in its Secret, and a generated one would get in the way.
+ * Whether a password may be generated. While etcd refuses the operator, an administrator may supply
+ * root's password in its Secret, and a generated password would get in the way.
  */
 function mayMake({ name }: DesiredUser, found: FoundAccess | undefined): boolean {
   return found !== undefined || name !== 'root';

@@ -29,10 +29,11 @@ export function withPublicReports(input: StepInput): StepInput {
   const leader =
     guarded.find(({ isLeader }) => isLeader)?.memberId ??
     (leaderId || idOf(cluster.status?.leaderID ?? ''));
-  // While there is a leader, a login is possible, and a member that grants none is unreachable.
+  // While there is a leader, a login is possible, so a member that grants no login counts as
+  // unreachable.
   const isLeaderKnown =
     reports.some((one) => one.leader !== 0n) || guarded.some((one) => one.hasLeader);
-  // Adopted volumes have a cluster whose ID the status lacks until its first quorum.
+  // Adopted volumes hold a cluster whose ID the status lacks until the first quorum.
   const hasRun =
     formedClusterId(cluster) !== '' || observed.volumes.some(({ origin }) => origin !== '');
   const viewOf = (memberName: string, shown: PublicReport, more: Partial<MemberReport>) => {
@@ -57,9 +58,9 @@ export function withPublicReports(input: StepInput): StepInput {
 }
 
 /**
- * The list of a member whose peer port does not answer. Its metrics have the IDs of the voters, and
- * the status only names them. What a confirmed list lacks is deleted, so there every other member
- * of which something is left counts as a learner.
+ * Builds the list of a member whose peer port does not answer. The member's metrics have the IDs of
+ * the voters, and the status only supplies their names. The operator deletes whatever a confirmed
+ * list lacks, so such a list includes every other member that has objects left, as a learner.
  */
 function behindClosedPort(
   input: StepInput,
@@ -81,10 +82,12 @@ function behindClosedPort(
 }
 
 /**
- * A takeover's Go members lack that metric, so the status stands in, although it may have
- * missed the last change. With a quorum, voters of which nothing is left were removed if there
- * could be no quorum with them. Without one, a removed member shows by how it ends, and a learner
- * was promoted if a quorum of the recorded voters has long answered and elects no leader.
+ * Guesses the list from the status, for a takeover's Go members, which lack the metric of voters.
+ * The status may have missed the last change, so it is corrected:
+ * - With a quorum, voters that have no objects left were removed if no quorum could exist with
+ *   them.
+ * - Without a quorum, a removed member is recognised by how it exits. A learner was promoted if a
+ *   quorum of the recorded voters has answered for a long time and elects no leader.
  */
 function guess(input: StepInput, known: readonly ListedMember[], hasQuorum: boolean) {
   const { cluster, observed, nowMs } = input;
@@ -110,7 +113,7 @@ function guess(input: StepInput, known: readonly ListedMember[], hasQuorum: bool
   return wasPromoted ? all.map((one) => ({ ...one, isLearner: false })) : all;
 }
 
-/** The members that the operator knows of. The ID is 0 for one that has never answered. */
+/** The members that the operator knows of. The ID is 0 for a member that has never answered. */
 function knownMembers(input: StepInput): readonly ListedMember[] {
   const { cluster, observed } = input;
   const successors = restoredWorkloads(cluster, observed);

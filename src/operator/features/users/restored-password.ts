@@ -1,6 +1,7 @@
 /**
  * A restore can bring back the password of a user that now logs in by certificate. Only a failed
- * login shows that, and the members log each one, so a user is tried once after each restore.
+ * login shows that, and the members log every failed login, so each user is tried only once after a
+ * restore.
  */
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { EtcdUser } from '../../api/users/etcd-user.ts';
@@ -11,7 +12,10 @@ export function mayHaveOldPassword({ status }: EtcdCluster, user: EtcdUser): boo
   return !user.passwordSecretRef && checked !== undefined && checked !== status?.clusterID;
 }
 
-/** The user's `status.clusterID`. It stays behind until the restored user has been tried. */
+/**
+ * The user's `status.clusterID`. It keeps the old ID until the restored user's login has been
+ * tried.
+ */
 export function checkedClusterId(cluster: EtcdCluster, user: EtcdUser, found?: FoundAccess) {
   const isPending =
     mayHaveOldPassword(cluster, user) && found?.hasPassword?.get(user.userName) !== false;

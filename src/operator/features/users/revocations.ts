@@ -1,7 +1,7 @@
 /**
  * A certificate ends with its user. Before the operator deletes a user, it records the name and the
  * time in its list in etcd (user-record.ts), and members refuse older certificates with that name.
- * The status repeats the last records, because a restore from an older backup takes them back.
+ * The status repeats the last records, because a restore from an older backup loses them.
  */
 
 import {
@@ -18,9 +18,12 @@ import type { AccessChange, FoundAccess } from '../../core/observed/users.ts';
 import type { DesiredUser } from './desired-access.ts';
 import { entryOf, permissionOf } from './user-record.ts';
 
-/** The status repeats this many. */
+/** The status repeats this many revocations. */
 const REPORTED_MAX = 64;
-/** The list is one record in etcd. Past this many names, the oldest that no user has are dropped. */
+/**
+ * The list is a single record in etcd. Past this many names, the oldest names that no declared user
+ * has are dropped.
+ */
 const RECORDED_MAX = 2_000;
 
 type RoleChange = Extract<AccessChange, { role: string }>;
@@ -43,7 +46,8 @@ export function reportedRevocations(cluster: EtcdCluster, found: FoundAccess | u
 /**
  * The revocation that must precede a change. A rebuilt cluster deletes the users that are not
  * declared, although their EtcdUsers may only be late, as in a later sync wave of Argo CD. Their
- * certificates must work again then, so a cluster revokes none of those on its first day.
+ * certificates must work again then, so a cluster revokes no undeclared user's certificates on its
+ * first day.
  */
 export function revocationBefore(
   { endsCertificatesOf: user, isUndeclared }: AccessChange,
@@ -62,7 +66,10 @@ function recording(revocation: Revocation, found?: FoundAccess): readonly RoleCh
   return found?.roles.has(role) ? [grant] : [{ do: 'add-role', role }, grant];
 }
 
-/** The records that etcd has lost, and those that a later one or the limit has made needless. */
+/**
+ * Adds the records that etcd has lost, and removes those that a later record or the limit has made
+ * unnecessary.
+ */
 export function revocationChanges(
   cluster: EtcdCluster,
   found: FoundAccess,

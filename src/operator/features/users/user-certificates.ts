@@ -5,7 +5,7 @@ import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { UserCertificates } from '../../core/observed/tls.ts';
 import { desiredAccess } from './desired-access.ts';
 
-/** Every pass reads each user's Secret by name. */
+/** The number is limited, because every pass reads each user's Secret by name. */
 const USERS_MAX = 64;
 const validSecretName = /^[a-z0-9.-]{1,253}$/;
 

@@ -1,8 +1,11 @@
 /**
- * Records in etcd which users and roles must go with their EtcdUser or EtcdRole. A finalizer cannot
- * reach a backup or a deleted cluster's volumes, but this record is in every copy of the data. It
- * is a role that no user has, with one permission for each name, so it takes no key and no revision
- * from applications. A standby records every name that it declares, and its follower copies none.
+ * Records in etcd which users and roles must be deleted with their EtcdUser or EtcdRole. A
+ * finalizer cannot reach a backup or a deleted cluster's volumes, but this record is in every copy
+ * of the data.
+ *
+ * The record is a role that no user has, with one permission for each name, so it takes no key and
+ * no revision from applications. A replica records every name that it declares, and its follower
+ * copies none of those names from the source.
  */
 import { entryPrefixes, maybeRevocation } from '../../../base/reports/reserved-users.ts';
 import { isReplica, replicaStatusOf } from '../../api/cluster/replica.ts';
@@ -37,7 +40,10 @@ function entriesIn(permissions: readonly Permission[] = []): readonly string[] {
     .filter((entry) => Object.values(entryPrefixes).some((one) => entry.startsWith(one)));
 }
 
-/** An entry is made before its user and removed after it, so a crash leaves no user unrecorded. */
+/**
+ * An entry is added before its user and removed after its user, so a crash leaves no user
+ * unrecorded.
+ */
 export class UserRecord {
   readonly #found: FoundAccess;
   readonly #entries: ReadonlySet<string>;
@@ -65,9 +71,9 @@ export class UserRecord {
   }
 
   /**
-   * The entries of roles, and of a standby's other names: those that are lacking, and those that
-   * are left over. A left-over role stays, because users that were made by hand would lose it for
-   * good if its EtcdRole is only applied late. Only a restore in place leaves it out.
+   * Adds the missing entries, and removes the leftover entries, of roles and of a replica's other
+   * names. A leftover role itself stays in etcd: if its EtcdRole is only applied late, users that
+   * were made by hand would lose the role for good. Only a restore in place leaves the role out.
    */
   otherChanges(cluster: EtcdCluster, { users, roles }: DesiredAccess) {
     const isUnknown = cluster.spec.replica !== undefined && !replicaStatusOf(cluster);
@@ -112,13 +118,16 @@ export class UserRecord {
   }
 }
 
-/** The user may have gone by hand or in a restore, so its certificates end here at the latest. */
+/**
+ * Removes a user's entry. The user may have been deleted by hand or lost in a restore, so its
+ * certificates are revoked here at the latest.
+ */
 function lastChangeOf(user: string): AccessChange {
   const permission = permissionOf(prefix + user);
   return { do: 'revoke-permission', role, permission, endsCertificatesOf: user };
 }
 
-/** It is empty for a permission that is no entry. */
+/** The entry that a permission stands for; '' if the permission is no entry. */
 export function entryOf({ key, rangeEnd }: Permission): string {
   return rangeEnd === '' ? Buffer.from(key, 'latin1').toString() : '';
 }

@@ -31,7 +31,7 @@ export function quotasIo(context: Context): FeatureIo {
   };
 }
 
-/** It is read by name, because the operator may not list ConfigMaps. */
+/** The ConfigMap is read by name, because the operator may not list ConfigMaps. */
 async function readConfigMap(
   context: Context,
 ): Promise<Pick<ObservedQuotas, 'configMap'> & Pick<Observed, 'objects'>> {

@@ -8,7 +8,10 @@ import { resources } from '../../../kubernetes-client/resources.ts';
 import { annotationKeys, belongsTo, type LabelledObjects } from '../../../resources/labels.ts';
 import { dataVolumeName } from '../../../resources/names.ts';
 
-/** The list has all PersistentVolumes, and a cluster without a quorum has a pass every second. */
+/**
+ * The list is cached, because it has all PersistentVolumes, and a cluster without a quorum has a
+ * pass every second.
+ */
 const RELIST_MS = 30_000;
 
 type Found = Pick<LabelledObjects, 'statefulSets' | 'volumeClaims'>;
@@ -62,7 +65,7 @@ export class DeletedClaims {
   }
 }
 
-/** The claim that a member mounts, and the UID that it had. A member in memory has none. */
+/** The claim that a member mounts, and its recorded UID. An in-memory member has no claim. */
 function claimOf({ metadata, spec }: V1StatefulSet) {
   const data = spec?.template.spec?.volumes?.find(({ name }) => name === dataVolumeName);
   const name = data?.persistentVolumeClaim?.claimName;

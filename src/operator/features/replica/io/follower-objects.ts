@@ -33,7 +33,7 @@ export async function readFollower(
   const address = containerOf(pod)?.state?.running && pod?.status?.podIP;
   const report = address ? await readReport(address).catch(() => undefined) : undefined;
   const { reason, message } = unresponsiveStream(found, pod, nowMs).verdict;
-  // One that was scaled by hand, or restored without its owner, is written again.
+  // A Deployment that was scaled by hand, or restored without its owner, is written again.
   const isKept = found.spec?.replicas === 1 && isOwnedBy(found, uid);
   return {
     uid: found.metadata.uid ?? '',

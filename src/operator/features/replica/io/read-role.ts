@@ -11,7 +11,10 @@ import type { ObservedRole, ReplicaRecord } from '../observed.ts';
 
 const textLengthMax = 1_024;
 
-/** Undefined if none answers. Other clusters are not asked: a replica's streams tell its role. */
+/**
+ * Undefined if no member answers. Other clusters are not asked, because a replica's streams show
+ * that it is a replica.
+ */
 export async function readRole(
   cluster: EtcdCluster,
   { views, streams }: Pick<Observed, 'views' | 'streams'>,
@@ -23,7 +26,7 @@ export async function readRole(
   const rank = ({ report }: (typeof reported)[number]): number =>
     report.memberList?.isConfirmed ? Number.MAX_SAFE_INTEGER : report.raftAppliedIndex;
   const reported = views.filter((view) => view.kind === 'reported');
-  // A second member is enough for a restart or an election that falls into this pass.
+  // Asking a second member is enough to get past a restart or an election during this pass.
   for (const { memberName, report } of reported.toSorted((a, b) => rank(b) - rank(a)).slice(0, 2)) {
     const isConfirmed = report.memberList?.isConfirmed === true;
     const asking = clientOf(memberName)?.read(methods.Replica.ReplicaState, {

@@ -45,12 +45,18 @@ export async function readVolumes(
   return { volumeReadings, keptData: source && (await compare(reader, source, names)) };
 }
 
-/** The cache may lack an answer that was just recorded, and its Job would then run again. */
+/**
+ * Reads the claim live. The cache may lack an answer that was just recorded, and its Job would then
+ * run again.
+ */
 function claimNamed({ client, cluster }: Reader, name: string): Promise<Claim | undefined> {
   return client.get<Claim>(resources.volumeClaim, { namespace: cluster.metadata.namespace, name });
 }
 
-/** An answer holds for one generation, because the restore may be put back and run. */
+/**
+ * An answer is valid for one generation only, because the restore may be put back and write to the
+ * volume.
+ */
 async function readRestoredVolume(
   reader: Reader,
   name: string,
@@ -79,7 +85,10 @@ async function answerInTime(reader: Reader, claim: Claim, question: Question) {
   return undefined;
 }
 
-/** The answers outlast edits of the spec, so a passing fault cannot end the wait for a choice. */
+/**
+ * The answers survive edits of the spec, so that a temporary failure of a later read cannot end the
+ * wait for a choice.
+ */
 async function compare(
   reader: Reader,
   source: RestoreSource,
@@ -93,7 +102,8 @@ async function compare(
     const answer = claim && question && (await answerInTime(reader, claim, question));
     read.push({ name, claim, answer, contents: parseContents(answer) });
   }
-  // The command that sets the claims aside labels this one last.
+  // The answer is recorded on the last claim, which the command that sets the claims aside labels
+  // last.
   const holder = read.at(-1)?.claim;
   if (!holder || read.some(({ answer }) => answer === undefined)) return { kind: 'reading' };
   const [members] = candidatesAmong(

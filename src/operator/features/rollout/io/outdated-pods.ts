@@ -1,12 +1,15 @@
 import { hasOutdatedRevision } from '../../../core/pod-state.ts';
 import { type Context, type FeatureIo } from '../../../feature.ts';
 
-/** A StatefulSet's controller deletes a pod as soon as it has seen the change. Caches lag a little. */
+/**
+ * The StatefulSet controller deletes a pod as soon as it has seen the change. This allows for
+ * lagging caches.
+ */
 const CONTROLLER_MS_MAX = 10_000;
 
 /**
- * Times the pods that their StatefulSet's controller should have deleted. No object records when it
- * saw the change, so a new operator begins to count again.
+ * Times the pods that the StatefulSet controller should have deleted. No object records when the
+ * controller saw the change, so a restarted operator begins to count again.
  */
 export function outdatedPodsIo({ clock }: Context): FeatureIo {
   let sinceMs: ReadonlyMap<string, number> = new Map();

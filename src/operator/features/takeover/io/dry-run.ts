@@ -16,8 +16,8 @@ const openShiftAdvice =
   ' (on OpenShift the operator needs to create endpointslices/restricted, which its chart grants with rbac.takeover)';
 
 /**
- * Adds to a plan the writes that the API server rejects in a dry run. One that only prevents a
- * rollback does not block the takeover: the plan lists the rollback as dropped.
+ * Adds to a plan the writes that the API server rejects in a dry run. A write that is needed only
+ * for a rollback does not block the takeover: the plan then lists the rollback as dropped.
  */
 export async function withRefusedWrites(
   input: StepInput,
@@ -36,8 +36,9 @@ export async function withRefusedWrites(
 }
 
 /**
- * The old pods' names will lead to our client Service, which does not exist yet. A dry run gives an
- * address of the same network. If that is refused, the names are not tried.
+ * The old pods' names will lead to our client Service, which does not exist yet. A dry run of that
+ * Service gives an address in the same network. If it is refused, the writes for the names are not
+ * tried.
  */
 async function standInService(cluster: EtcdCluster, dryRun: DryRun): Promise<V1Service> {
   const { labels, annotations = {} } = cluster.spec.service ?? {};
@@ -62,7 +63,8 @@ async function problemsOf(writes: readonly TakeoverAction[], dryRun: DryRun): Pr
 }
 
 function problemOf(write: TakeoverAction, error: unknown): string | undefined {
-  // A name is found to be taken only after admission. The takeover reuses or replaces the object.
+  // A name conflict is detected only after admission has passed. The takeover reuses or replaces
+  // the object.
   if (hasStatus(error, 409)) return undefined;
   const isSlice = 'object' in write && write.object.kind === 'EndpointSlice';
   const advice = isSlice && hasStatus(error, 403) ? openShiftAdvice : '';

@@ -55,13 +55,16 @@ import { withRefusedWrites } from './dry-run.ts';
 
 export type Client = ApiVerbs<'get' | 'list' | 'create' | 'mergePatch' | 'delete'>;
 
-/** A comparison counts for this long, and only for the same voters. */
+/** A comparison of hashes is valid for this long, and only for the same voters. */
 const HASHES_FRESH_MS = 60_000;
-/** A change that has failed is left alone this long. */
+/** A change that has failed is not retried for this long. */
 const RETRY_MS = 5_000;
-/** Its failure is forgotten if it is not tried again for this long. */
+/** A failure is forgotten if its change is not tried again for this long. */
 const FAILURE_KEPT_MS = 120_000;
-/** A change that is due again this soon has failed too, or it would hold up every repair for ever. */
+/**
+ * A change that is needed again this soon was undone, and counts as failed. Otherwise it would hold
+ * up every repair for ever.
+ */
 const UNDONE_MS = 15_000;
 const undone = 'an admission webhook or another controller undoes it at once';
 
@@ -135,7 +138,7 @@ class OldInstallation {
     this.#clock = clock;
   }
 
-  /** Gives a confirmed takeover that has lost its status the saved record back. */
+  /** Restores the saved record to a confirmed takeover that has lost its status. */
   async recall(cluster: EtcdCluster): Promise<EtcdCluster> {
     const { namespace } = cluster.metadata;
     const { confirm, statefulSetRef } = cluster.spec.bootstrap?.adopt ?? {};
@@ -157,7 +160,9 @@ class OldInstallation {
     return selects(clusterSelector(cluster), object?.metadata?.labels) ? object : undefined;
   }
 
-  /** Comes before the members are asked, so that their list shows what a stopped pod's hook did. */
+  /**
+   * Runs before the members are asked, so that their list shows what a stopped pod's hook has done.
+   */
   async read(cluster: EtcdCluster): Promise<void> {
     const { source, phase } = takeoverOf(cluster) ?? {};
     try {
@@ -179,8 +184,9 @@ class OldInstallation {
   }
 
   /**
-   * Gives a new version to the objects whose write stops an old member, and reads all again. A pod
-   * that the StatefulSet keeps is never deleted, so its owner finds no mark on it.
+   * Gives a new resourceVersion to the objects through which an old member is stopped, and reads
+   * all objects again. A pod that the StatefulSet keeps is never deleted, so it is not patched, and
+   * its owner finds no mark on it.
    */
   async revokeStops(cluster: EtcdCluster, time: string): Promise<void> {
     const { source, phase } = takeoverOf(cluster) ?? {};
@@ -266,7 +272,10 @@ class OldInstallation {
     return true;
   }
 
-  /** It names no version, because a conflict would come before admission. A plan deletes nothing. */
+  /**
+   * A dry run names no resourceVersion, because a conflict would be reported before admission runs.
+   * A plan deletes nothing.
+   */
   async dryRun(cluster: EtcdCluster, write: TakeoverChange): Promise<KubernetesObject | undefined> {
     if (write.do === 'compare' || write.do === 'delete') return undefined;
     const object = write.do === 'copy-secret' ? this.#copy(cluster, write) : write.object;
@@ -298,7 +307,9 @@ class OldInstallation {
       : this.#client.delete(resource, nameOf(object), { uid, resourceVersion });
   }
 
-  /** A copy has no owner: volumes that outlive the cluster are of no use without it. */
+  /**
+   * A copied Secret has no owner, because volumes that outlive the cluster are useless without it.
+   */
   #copy(
     cluster: EtcdCluster,
     { name, from }: Extract<TakeoverChange, { do: 'copy-secret' }>,
@@ -340,7 +351,8 @@ class OldInstallation {
       this.#client.get<T>(resource, { namespace, name: one });
     const list = async <T extends KubernetesObject>(resource: Resource, labels: Labels = {}) =>
       (await this.#client.list<T>(resource, namespace, matching(labels))).items;
-    // These come first: the operator needs root's password even without the rights for a takeover.
+    // The Secrets come first, because the operator needs root's password even without the rights
+    // for a takeover.
     if (source !== undefined)
       this.#secrets = await this.#contents(resources.secret, namespace, secretNames(source));
     const [stored, aliases, statefulSet, hookJob, services, anchor, record] = await Promise.all([

@@ -6,7 +6,7 @@ import { peerSecretName } from '../../../resources/tls-names.ts';
 import { userCertificatesOf } from '../../users/user-certificates.ts';
 import { OperatorCertificate, readServerSecret, readTlsObjects } from './read-secrets.ts';
 
-/** A Secret that could not be written is left alone this long, so that later steps can run. */
+/** A Secret that could not be written is not retried for this long, so that later steps can run. */
 const SECRET_RETRY_MS = 30_000;
 
 export function tlsIo(context: Context): FeatureIo {

@@ -75,7 +75,10 @@ export class AccessObserver {
     return reading?.kind === 'text' ? reading.text : undefined;
   };
 
-  /** The declared password, once etcd accepts it. With authentication off it accepts any. */
+  /**
+   * The declared password, once etcd accepts it. With authentication off, etcd accepts any
+   * password.
+   */
   readonly passwordInEffect = ({ name, secret }: DesiredUser): string | undefined => {
     const password = secret && this.passwordOf(secret);
     const isOpen = this.etcd.found?.isEnabled === false;
@@ -133,7 +136,8 @@ export class AccessObserver {
       this.logins.confirm(name);
       const isRoot = this.etcd.found?.users.get(name)?.includes(rootRole);
       if (name !== operatorUser || !isRoot || !this.logins.leaveRoot()) continue;
-      // The next pass may be a minute away. A failover needs a token, and a login needs a leader.
+      // Log in now, because the next pass may be a minute away. A failover needs a token, and a
+      // login is impossible without a leader.
       await readAuthStatus(client).catch(() => undefined);
     }
   }

@@ -96,7 +96,7 @@ export class AccessReconciler {
     }
   }
 
-  /** Whether work remains that is done a part in each pass. */
+  /** Whether work is left over, because each pass does only a part of it. */
   isBehind({ access }: ManagedCluster): boolean {
     const isEnabled = access.etcd.found?.isEnabled === true;
     const hasSecretsLeft = this.#connections.isBehind || this.#copies.isBehind;
@@ -143,7 +143,7 @@ export class AccessReconciler {
     }
     const member = ableMember(managed);
     if (member === undefined) throw new Error('no member is available to change users');
-    // These changes are harmless until the last one, so a restarted operator can repeat them.
+    // These changes are harmless until the last is made, so a restarted operator can repeat them.
     const first = change.do === 'enable' ? access.unprovenPasswords() : [];
     const revocation = revocationBefore(change, cluster, access.etcd.found, clock.wallMs());
     try {
@@ -175,7 +175,8 @@ export class AccessReconciler {
       // All further calls use this user, so it needs its role immediately.
       const grant = { do: 'grant-role', user: operatorUser, role: rootRole } as const;
       await changeAccess(grant, member, undefined);
-      // A repeated grant advances no revision, and counting it would hide one change by hand.
+      // A repeated grant does not advance the auth revision, so counting it would hide one manual
+      // change.
       if (change.do === 'add-user') access.etcd.changed(grant, undefined);
     }
     access.tokens.forget(change.user);
@@ -184,7 +185,7 @@ export class AccessReconciler {
   /** Writes the finalizers and statuses of everything declared for the cluster. */
   async tell(managed: ManagedCluster, access: ObservedAccess, ports?: ClientPorts): Promise<void> {
     const { cluster } = managed;
-    // The Secrets come first, so that an application that waits for Ready finds its own.
+    // The Secrets are written first, so that an application that waits for Ready finds its Secret.
     const connections =
       ports && connectionsOf(cluster, access, ports, managed.access.passwordInEffect);
     if (connections) await this.#connections.write(cluster, connections);
@@ -196,7 +197,8 @@ export class AccessReconciler {
     const isRequired = access.found?.isEnabled === true;
     const incomplete = new Set(connections?.flatMap((one) => (one.isComplete ? [] : one.user)));
     for (const user of access.users) {
-      // A connection Secret that was written earlier outlasts a pass that cannot read its source.
+      // A connection Secret that was written earlier still counts in a pass that cannot read its
+      // source.
       const isIssued = !incomplete.has(user) || this.#connections.nameFor(user) !== undefined;
       const noLogin = loginProblemOf(cluster, user, certificates, { isRequired, isIssued });
       const problem = this.#connections.problemOf(user) ?? noLogin ?? this.#copies.problemOf(user);
@@ -281,7 +283,10 @@ function isManaged({ spec }: EtcdCluster, { roles, users }: DeclaredAccess): boo
   return spec.auth !== undefined || roles.length + users.length > 0;
 }
 
-/** A token shows it before the status does, as after an upgrade of the operator. */
+/**
+ * A demand for a token shows authentication before the status does, such as after an upgrade of the
+ * operator.
+ */
 function usesAuth({ cluster, access }: ManagedCluster): boolean {
   return cluster.status?.auth !== undefined || access.tokens.wasDemanded;
 }
@@ -295,7 +300,7 @@ function ableMember({ connections }: ManagedCluster): MemberCalls | undefined {
   return best === undefined ? undefined : connections.clientOf(best.memberName);
 }
 
-/** An error with a cause is that of a failed login. */
+/** An error that has a `cause` comes from a failed login, and does not count. */
 function isDenied(error: unknown): boolean {
   return mentions(error, 'PermissionDenied') && (error as Error).cause === undefined;
 }

@@ -15,11 +15,17 @@ import { contentHash } from '../../../resources/content-hash.ts';
 import { annotationKeys, clusterLabels } from '../../../resources/labels.ts';
 import type { UserConnection } from '../connection.ts';
 
-/** Marks a Secret as that of the named EtcdUser. Unlike an owner, it survives a namespace's restore. */
+/**
+ * Marks a Secret as belonging to the named EtcdUser. Unlike an owner reference, the annotation
+ * survives a namespace's restore.
+ */
 const userAnnotation = 'etcd-ts.dev/connection-of';
-/** Secrets are not watched: one that was changed, deleted or refused is found after this time. */
+/**
+ * Secrets are not watched, so a Secret that was changed, deleted or refused is found after this
+ * time.
+ */
 const RECHECK_MS = 60_000;
-/** The most Secrets that one pass looks at, all at once. Changed ones come first. */
+/** The most Secrets that one pass checks, all at once. Secrets with new content come first. */
 const SECRETS_MAX = 32;
 
 export type SecretWriterOptions = {
@@ -40,7 +46,7 @@ export class ConnectionSecrets {
   readonly #options: SecretWriterOptions;
   /** By the UID of the EtcdUser. */
   readonly #checks = new Map<string, Check>();
-  /** Whether the last round has left Secrets for the next one. */
+  /** Whether the last round has left Secrets for the next round. */
   isBehind = false;
 
   constructor(options: SecretWriterOptions) {
@@ -103,7 +109,7 @@ export class ConnectionSecrets {
       const message = `Secret ${secretName} is not written: ${messageOf(error)}`;
       await events.record(user, { type: 'Warning', reason: 'ActionFailed', message });
       const last = this.#checks.get(user.metadata.uid);
-      // A read that fails says nothing against a Secret that was right a minute ago.
+      // A failed read does not show that a Secret which was right a minute ago is wrong now.
       if (!isRead && last?.hash === hash) return last;
       const reason = error instanceof ForeignSecretError ? 'NameTaken' : 'SecretUnwritable';
       return { problem: { reason, message } };
@@ -151,7 +157,7 @@ export class ConnectionSecrets {
   }
 }
 
-/** The entries of `secretTemplate` that differ from the Secret's; null removes one. */
+/** The entries of `secretTemplate` that differ from the Secret's; null removes an entry. */
 function addedChanges({ secretTemplate = {} }: EtcdUser, found: V1Secret | undefined) {
   const present = found?.metadata ?? {};
   const patch = addedPatch(secretTemplate, present.annotations?.[annotationKeys.added]);

@@ -31,7 +31,9 @@ export class EtcdAccess {
   readonly #users = new Map<string, readonly string[] | undefined>();
   readonly #roles = new Map<string, readonly Permission[] | undefined>();
   readonly #tried = new Map<string, Tried>();
-  /** Each user's last accepted password. Unlike the rest, it outlasts a change from outside. */
+  /**
+   * Each user's last accepted password. Unlike the other caches, it survives a change from outside.
+   */
   #accepted = new Map<string, string>();
   readonly #refused = new Map<string, { readonly message: string; readonly untilMs: number }>();
   #status: { readonly isEnabled: boolean; readonly revision: number } | undefined;
@@ -48,7 +50,10 @@ export class EtcdAccess {
     return { isEnabled, users: present(this.#users), roles: present(this.#roles), hasPassword };
   }
 
-  /** The cluster may come back restored, with other users at the same auth revision. */
+  /**
+   * Forgets the status, because the cluster may come back restored, with other users at the same
+   * auth revision.
+   */
   lose(): void {
     this.#isKnown = false;
     this.#status = undefined;
@@ -68,7 +73,8 @@ export class EtcdAccess {
     if (!hasOnlyOwnChanges) this.#forget();
     this.#status = status;
     this.#ownChanges = 0;
-    // Roles come first: "user not found" then means the caller, whose certificate names no user.
+    // Roles are read first. "User not found" then refers to the caller, whose certificate names no
+    // user.
     await inTurn([userRecordRole, ...wanted.roles.map(({ name }) => name)], async (name) => {
       if (!this.#roles.has(name)) this.#roles.set(name, await readRole(client, name));
     });

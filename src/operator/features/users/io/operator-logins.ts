@@ -3,9 +3,9 @@ import type { UserCredentials } from '../../../member-client/member-credentials.
 import type { UserTokens } from '../../../member-client/user-tokens.ts';
 
 /**
- * Chooses the operator's credentials. A Secret says which password a user should have, and only a
- * login with the former one can make that so. A password is therefore kept after its Secret has
- * changed or gone, until it is replaced in etcd or refused.
+ * Chooses the operator's credentials. A Secret says which password a user should have, but setting
+ * that password needs a login with the former password. A password is therefore kept after its
+ * Secret has changed or gone, until it is replaced in etcd or refused.
  */
 export class OperatorLogins {
   readonly #tokens: UserTokens;
@@ -16,7 +16,7 @@ export class OperatorLogins {
     this.#tokens = tokens;
   }
 
-  /** The operator's own user, or root until its own works. */
+  /** The operator's own user, or root until the own user can log in. */
   get user(): UserCredentials | undefined {
     const [own, root] = [this.#credentials(operatorUser), this.#credentials(rootUser)];
     if (this.#isLoggedInAsRoot) return root;
@@ -46,7 +46,10 @@ export class OperatorLogins {
     this.#former.delete(name);
   }
 
-  /** The operator's own user has its password and its role. Returns whether root was in use. */
+  /**
+   * Stops using root, once the operator's own user has its password and its role. Returns whether
+   * root was in use.
+   */
   leaveRoot(): boolean {
     if (!this.#isLoggedInAsRoot) return false;
     this.#tokens.forget(rootUser);

@@ -6,7 +6,10 @@ import type { MemberCalls } from '../../../member-client/member-client.ts';
 
 /** Queries for etcd's users and roles. Each goes through the log, so they are used sparingly. */
 
-/** Every pass compares a user's roles and a role's permissions with the declared ones. */
+/**
+ * Grants are limited, because every pass compares a user's roles and a role's permissions with the
+ * declared grants.
+ */
 const GRANTS_MAX = 10_000;
 
 export async function readAuthStatus(client: MemberCalls) {

@@ -1,7 +1,8 @@
 /**
- * Keeps the copies of the connection Secrets of one cluster's users. No owner can cross namespaces,
- * so the user's status is the only list of its copies. A copy is listed there before it is written,
- * and until it is deleted: a crash leaves no copy that the next operator does not know.
+ * Keeps the copies of the connection Secrets of one cluster's users. An owner reference cannot
+ * cross namespaces, so the user's status is the only list of its copies. A copy is listed there
+ * before it is written, and until it is deleted. So a crash leaves no copy that the next operator
+ * does not know.
  */
 import type { Clock } from '../../../../base/clock.ts';
 import type { Log } from '../../../../base/log.ts';
@@ -29,7 +30,7 @@ import { connectionSecretName } from '../connection.ts';
 
 /** Neither Secrets nor ConfigMaps are watched, so each copy is checked again after this time. */
 const RECHECK_MS = { delivered: 60_000, other: 10_000 };
-/** The most copies that one pass looks at, all at once. Changed ones come first. */
+/** The most copies that one pass checks, all at once. Copies with new content come first. */
 const CHECKS_MAX = 32;
 
 export type SecretCopiesOptions = {
@@ -60,7 +61,7 @@ type Check = {
 export class SecretCopies {
   readonly #options: SecretCopiesOptions;
   readonly #checks = new Map<string, Check>();
-  /** Whether the last round has left copies for the next one. */
+  /** Whether the last round has left copies for the next round. */
   isBehind = false;
 
   constructor(options: SecretCopiesOptions) {
@@ -146,20 +147,22 @@ export class SecretCopies {
     unchanged: CopyStatus | undefined,
   ): Promise<CopyStatus | undefined> {
     const facts = { user: titleOf(user.metadata), copy: titleOf(at), error };
-    // The status is the same for every namespace that has not consented, so it tells nothing of it.
+    // The status is the same for every namespace that has not consented, so it reveals nothing
+    // about that namespace.
     if (!mayExist(stored)) {
       this.#options.log?.debug('could not read the consent to a copy of a Secret', facts);
       return withoutConsent(user, at);
     }
     const isRead = error instanceof CopyReadError;
     const isForbidden = hasStatus(isRead ? error.cause : error, 403);
-    // The namespace is unwatched, or has gone with the operator's rights in it. No retry helps.
+    // The operator does not watch the namespace, or lost its rights when the namespace was deleted.
+    // No retry helps.
     if (wanted === undefined && isForbidden) {
       const message = `the operator may not delete Secret ${titleOf(at)}: delete it, if it exists`;
       await this.#options.events.record(user, { type: 'Warning', reason: 'ActionFailed', message });
       return undefined;
     }
-    // A read that fails says nothing against a copy that was right a minute ago.
+    // A failed read does not show that a copy which was right a minute ago is wrong now.
     if (isRead && !isForbidden && unchanged) return unchanged;
     const undone = wanted ? 'updated' : 'deleted';
     const message = `Secret ${titleOf(at)} is not ${undone}: ${messageOf(error)}`;
@@ -203,7 +206,7 @@ function withKeys(data: SecretData | undefined, keys: SecretCopy['keys']): Secre
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined)) as SecretData;
 }
 
-/** A copy has the keys that there are. For example, a user with a certificate has no password. */
+/** A copy gets only the keys that exist. For example, a user with a certificate has no password. */
 function writtenStatus(at: ObjectName, { keys = {} }: SecretCopy, data: SecretData): CopyStatus {
   const [, source] = Object.entries(keys).find(([key]) => !Object.hasOwn(data, key)) ?? [];
   if (source === undefined) return { ...at, state: 'Delivered' };
@@ -211,7 +214,7 @@ function writtenStatus(at: ObjectName, { keys = {} }: SecretCopy, data: SecretDa
   return unready(at, 'KeyMissing', message);
 }
 
-/** Each entry has a field manager of its own, so the command keeps the ConfigMap's other entries. */
+/** Each entry has its own field manager, so the command keeps the ConfigMap's other entries. */
 function withoutConsent({ metadata }: EtcdUser, at: ObjectName): CopyStatus {
   const entry = `--from-literal=${at.name}=${titleOf(metadata)}`;
   const create = ['kubectl', '-n', at.namespace, 'create', 'configmap', consentConfigMap, entry];
