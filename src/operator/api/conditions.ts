@@ -8,13 +8,15 @@ import { kstatusTypes } from './resource.ts';
 export type Cause = {
   readonly reason: Reason;
   readonly message: string;
-  /** Those of an EtcdCluster's outcomes and conditions become `status.remedies`. */
+  /**
+   * For an EtcdCluster, the remedies of its outcome and its conditions become `status.remedies`.
+   */
   readonly remedies?: readonly Remedy[] | undefined;
 };
 
 /**
- * Accepts a reason that another program chose. The manual names both open lists: why a backup's pod
- * is pending, and the members' storage warnings.
+ * Accepts a reason that another program chose. There are two such cases, and the manual names both:
+ * why a backup's pod is pending, and the members' storage warnings.
  */
 export function foreignReason(reason: string): Reason {
   return reason as Reason;
@@ -73,12 +75,17 @@ export function stampConditions<Type extends string>(
   return { type, status, reason, message, observedGeneration, lastTransitionTime };
 }
 
-/** Kubernetes' time format; milliseconds would make every status differ. */
+/**
+ * Formats a time as Kubernetes does, in whole seconds. Milliseconds would make every status differ.
+ */
 export function isoSeconds(ms: number): string {
   return `${new Date(ms).toISOString().slice(0, 19)}Z`;
 }
 
-/** The conditions with this reason, with a feature's more specific message. */
+/**
+ * Returns the conditions that have this reason, with their message replaced by a feature's more
+ * specific message.
+ */
 export function withMessage(
   status: EtcdClusterStatus,
   reason: Reason,
@@ -93,7 +100,8 @@ export function withMessage(
 export type KstatusType = (typeof kstatusTypes)[number];
 
 /**
- * Ready, Reconciling and Stalled with one cause. Only `kstatus` is true; none if it is undefined.
+ * Returns the conditions Ready, Reconciling and Stalled, all with the same reason. The condition
+ * named by `kstatus` is True and the others are False. If `kstatus` is undefined, all are False.
  */
 export function kstatusConditions(
   kstatus: KstatusType | undefined,

@@ -66,14 +66,18 @@ function rootSchema({ description, spec, status, nameRule }: Resource): OpenApiS
       // The API server allows no description here.
       metadata: { type: 'object' },
       spec: convert(spec),
-      // kstatus takes an object without a status for ready, and one with an old generation not.
+      // kstatus considers an object without a status ready. This default has an old generation, so
+      // a new object is not ready until the operator has seen it.
       status: { ...convert(status, true), default: { observedGeneration: -1 } },
     },
     ...(nameRule && { 'x-kubernetes-validations': [nameRule] }),
   };
 }
 
-/** Reduces a JSON Schema to what a CRD allows. The defaults of a status are the reader's alone. */
+/**
+ * Reduces a JSON Schema to what a CRD allows. The defaults of status fields are left out, because
+ * only the operator applies them, when it reads a status.
+ */
 function structural(schema: OpenApiSchema, isStatus: boolean): OpenApiSchema {
   const { type, description, properties = {}, items, additionalProperties, ...rest } = schema;
   const { $schema: _, propertyNames: __, isImplicit, default: standard, ...keywords } = rest;

@@ -41,9 +41,10 @@ export function nextCronMs(
   const lower = schedule.toLowerCase();
   const parts = (macros[lower] ?? lower).split(/ +/);
   const accepted = parts.map(acceptedField);
-  // As in cron, either day field may match only if neither begins with a star.
+  // As in cron, a day must match both day fields if one of them begins with a star. Otherwise it
+  // may match either field.
   const domAndDow = [parts[2], parts[4]].some((part) => part?.startsWith('*'));
-  // A day field without a value leaves the choice to the other.
+  // If a day field has no valid item left, the other day field alone decides.
   const emptyDay = [2, 4].find((at) => accepted[at] === '');
   if (!domAndDow && emptyDay !== undefined) accepted[emptyDay] = '*';
   if (accepted.includes('')) return undefined;
@@ -57,8 +58,8 @@ export function nextCronMs(
 }
 
 /**
- * Says where a schedule has other days than in a CronJob, whose parser differs from cron's in two
- * rules. Stored windows rely on their days, so this is only a warning.
+ * Describes how a schedule selects other days here than it would in a CronJob, whose parser differs
+ * from cron's in two rules. This is only a warning, because stored windows must keep their days.
  */
 export function cronJobDifference(schedule: string): string | undefined {
   const [, , days = '*', , weekdays = '*'] = schedule.toLowerCase().split(/ +/);
@@ -79,7 +80,10 @@ export function cronJobDifference(schedule: string): string | undefined {
   );
 }
 
-/** Stored schedules may have what the library refuses: too long a step, or a backward range. */
+/**
+ * Rewrites a field so that the cron library accepts it. Stored schedules may have a step that is
+ * too long, which is capped, or a backward range, which is dropped.
+ */
 function acceptedField(field: string, at: number): string {
   const bounded = field.replace(
     /(?<=\/)\d+/g,

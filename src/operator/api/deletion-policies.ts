@@ -1,7 +1,8 @@
 /**
  * The admission policies behind `spec.deletionProtection`. The API server evaluates them itself, so
- * they hold while no operator runs. A finalizer would not do: it cannot take a deletion back, and
- * keeps neither a foreground deletion nor a namespace's from removing the members and their claims.
+ * they hold while no operator runs. A finalizer would not be enough. It cannot undo a deletion, and
+ * it does not stop a foreground deletion, or the deletion of the namespace, from removing the
+ * members and their claims.
  */
 import { apiGroup, apiVersion, clusterKind, clusterPlural } from './etcd-cluster.ts';
 
@@ -54,7 +55,8 @@ export const deletionPolicies = [
       },
     ],
   }),
-  // The API server evaluates this one once for each EtcdCluster in the namespace that is deleted.
+  // The API server evaluates this policy once for each EtcdCluster in the namespace that is being
+  // deleted.
   ...boundPolicy(
     `protected-namespaces.${apiGroup}`,
     {

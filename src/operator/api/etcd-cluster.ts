@@ -40,7 +40,7 @@ import {
 } from './resource.ts';
 import { celText, checked, object, openEnum, type Parsed, reported } from './schema.ts';
 
-/** Each adds fields to `spec` and to `status`. */
+/** Each feature adds fields to `spec` and to `status`. */
 const features = [
   warningFields,
   operationFields,
@@ -84,7 +84,10 @@ export const apiVersion = 'etcd-ts.dev/v1alpha1';
 export const clusterKind = 'EtcdCluster';
 export const clusterPlural = 'etcdclusters';
 
-/** `disabled` pauses the operator for this cluster: nothing changes, status is still refreshed. */
+/**
+ * The value `disabled` pauses the operator for this cluster. It then changes nothing, but still
+ * refreshes the status.
+ */
 export const reconcileAnnotation = 'etcd-ts.dev/reconcile';
 
 export const clusterSpec = checked(
@@ -184,7 +187,8 @@ export const clusterResource: Resource = {
     ['Size', 'integer', '.spec.size', 1],
     ['Updated', 'integer', '.status.updatedMembers', 1],
     ['Cluster-ID', 'string', '.status.clusterID', 1],
-    // These are empty at rest, so they come last and shift no other column.
+    // These columns are empty while no operation runs. They come last, so that they shift no other
+    // column.
     ['Operation', 'string', '.status.operation.kind'],
     ['Step', 'string', '.status.operation.phase'],
     ['Deadline', 'string', '.status.operation.deadline'],

@@ -1,7 +1,7 @@
 /**
- * The field names of those Kubernetes types that a manifest passes on to pods. With them the API
- * server and `etcd-ts up` refuse a misspelt key. Values, and the levels that are not listed here,
- * are validated where they are used; the whole types would outgrow what a CRD can hold.
+ * The field names of those Kubernetes types that a manifest passes on to pods. These names let the
+ * API server and `etcd-ts up` refuse a misspelt key. Values, and the levels that are not listed
+ * here, are validated where they are used; the whole types would outgrow what a CRD can hold.
  */
 import * as z from 'zod';
 import { checked } from './schema.ts';
@@ -88,7 +88,7 @@ export const kubernetesTypes = {
   ),
 } satisfies Record<string, FieldTree>;
 
-/** An object of such a type. It is passed on as written, nulls included. */
+/** The schema for an object of such a type. The object is passed on as written, nulls included. */
 export function kubernetesObject<T extends object>(description: string, tree: FieldTree) {
   const shape = tree['name'] === 'name' ? { name: z.string().min(1).max(253) } : {};
   const schema = z.looseObject(shape).meta({ description, properties: propertiesOf(tree) });
@@ -103,7 +103,10 @@ export function propertiesOf(tree: FieldTree): Readonly<Record<string, object>> 
   return Object.fromEntries(Object.entries(tree).map(([name, field]) => [name, schemaOf(field)]));
 }
 
-/** A null that an earlier release stored must stay, or its members would count as outdated. */
+/**
+ * Fields are nullable, because a null that an earlier release stored must not be dropped. The
+ * template would change, and the members would count as outdated.
+ */
 function schemaOf(field: Field): object {
   if (field === 'name') return { type: 'string', minLength: 1, maxLength: 253 };
   if (field === null) return { nullable: true, 'x-kubernetes-preserve-unknown-fields': true };

@@ -1,12 +1,16 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 
 /**
- * The API server stores objects with half a million values, nested thousands deep. Every pass
- * parses, renders and hashes its objects on the event loop that all namespaces share.
+ * Bounds on the size of a spec. The API server stores objects with half a million values, nested
+ * thousands of levels deep. Such an object would stall other namespaces, because every pass parses,
+ * renders and hashes its objects on one shared event loop.
  */
 const bounds = { values: 10_000, depth: 64 };
 
-/** Says why the spec was dropped. No JSON can have this key, and a shallow copy keeps it. */
+/**
+ * The key under which an object records why its spec was dropped. It is a symbol, because no JSON
+ * can have that key, and a shallow copy keeps it.
+ */
 const trimmed = Symbol('trimmed');
 type Marked = { [trimmed]?: string; spec?: unknown };
 
@@ -32,19 +36,21 @@ function excess(value: unknown, factor: number): string | undefined {
 }
 
 /**
- * Drops, in place, a spec of more than twice the bounds, and marks the object. Parsed, 1.5 MB of
- * `{}` take 30 MB. An object that was rendered from an accepted spec stays whole.
+ * Drops a spec that exceeds twice the bounds, and marks the object, in place. This saves memory:
+ * 1.5 MB of `{}` take 30 MB once parsed. The factor of two ensures that an object that was rendered
+ * from an accepted spec is never trimmed.
  */
 export function trimOversize<T extends KubernetesObject>(object: T): T {
   const why = excess((object as Marked).spec, 2);
   if (why === undefined) return object;
   const mark = { [trimmed]: why };
-  // A missing spec of ours would stand for the defaults, so it gets one that validation refuses.
+  // In our own resources, a missing spec would mean the defaults. So they get a marked spec
+  // instead, which validation refuses.
   const spec = object.apiVersion?.startsWith('etcd-ts.dev/') ? mark : undefined;
   return Object.assign(object, mark, { spec });
 }
 
-/** A sentence about an object that has lost its spec; undefined for any other. */
+/** Returns a sentence on why the object's spec was dropped, or undefined if it was not. */
 export function whyTrimmed(object: KubernetesObject | undefined): string | undefined {
   const why = (object as Marked | undefined)?.[trimmed];
   return why && `the spec of ${object?.kind} ${object?.metadata?.name} ${why}`;

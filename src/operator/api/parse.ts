@@ -77,7 +77,8 @@ export function parseEtcdCluster(
   problems.push(...textsOf([...ofMetadata, ...findings], 'problem'));
   if (problems.length > 0 || !metadata || !spec) return { kind: 'refused', problems };
   const notes = textsOf(findings, 'note');
-  // Kubernetes owns `metadata` and may add fields. In a file, one may be a typo, so warn about it.
+  // Kubernetes owns `metadata` and may add fields to it. In a file, an unknown field there may be a
+  // typo, so it gets a warning.
   const warnings =
     origin === 'file'
       ? [...textsOf(ofMetadata, 'doubt'), ...notes]
@@ -88,7 +89,7 @@ export function parseEtcdCluster(
   };
 }
 
-/** Each dropped field becomes a line in the status and an event. */
+/** The limit on reported fields, because each becomes a line in the status and an event. */
 const prunedMax = 10;
 
 /**
@@ -107,7 +108,10 @@ function prunedFields(annotations: Readonly<Record<string, string>>): readonly s
   }
 }
 
-/** Only the operator writes the status, so it is trusted. One of another shape counts as absent. */
+/**
+ * Only the operator writes the status, so it is not validated. A status that the operator has not
+ * written counts as absent.
+ */
 function parseStatus(status: unknown): EtcdClusterStatus | undefined {
   if (!isMap(status) || !isObserved(status)) return undefined;
   const known = Object.keys(clusterStatus.shape).filter((field) => status[field] != null);

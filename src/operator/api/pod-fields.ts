@@ -44,7 +44,10 @@ function metadataMap(description: string, value?: z.ZodString) {
   });
 }
 
-/** The first release stored any label value, so a wrong one is only a doubt. */
+/**
+ * The first release stored any label value, so an invalid value is only a `doubt`: a stored object
+ * gets a warning.
+ */
 const label = checked(
   z.string().meta({ maxLength: labelValueLengthMax, pattern: labelValuePattern.source }),
   {
@@ -116,7 +119,7 @@ function namedList<T extends { name: string }>(
 
 export type PodAdditions = Parsed<z.ZodObject<ReturnType<typeof podAdditionFields>>>;
 
-/** What every pod takes beside the operator's own parts. `more` ends each description. */
+/** The fields that users may add to every pod. `more` is appended to each description. */
 export function podAdditionFields(more = '') {
   const anyOf = (names: readonly string[]) => new RegExp(`^(${names.join('|')})$`);
   return {

@@ -50,7 +50,10 @@ export function jobNameRule(lengthMax: number): Rule<never> {
 /** The conditions that Helm, Flux and other users of kstatus read. */
 export const kstatusTypes = ['Ready', 'Reconciling', 'Stalled'] as const;
 
-/** Any text parses, because another release of the operator may have written it. */
+/**
+ * The schema accepts any text as a reason, because another release of the operator may have written
+ * it.
+ */
 export function reasonText(description: string) {
   return text(description) as unknown as z.ZodType<Reason, Reason>;
 }

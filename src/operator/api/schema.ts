@@ -17,15 +17,18 @@ export type Parsed<S> = DeepReadonly<z.output<S>>;
 type DeepReadonly<T> = { readonly [K in keyof T]: DeepReadonly<T[K]> };
 
 /**
- * A `problem` makes a manifest unusable. A `doubt` refuses a file, but is only a warning for a
- * stored object, which may predate the rule. A `note` is always a warning.
+ * A `problem` makes a manifest unusable. A `doubt` causes a file to be refused, but is only a
+ * warning for a stored object, which may predate the rule. A `note` is always a warning.
  */
 export type Severity = 'problem' | 'doubt' | 'note';
 
-/** Each text continues the path of the value: `.max is too large`, or `: give a or b`. */
+/** Each text is appended to the path of the value, as in `.max is too large` or `: give a or b`. */
 export type Report = Readonly<Record<Severity, (text: string) => void>>;
 
-/** A CEL rule for the API server. `holds` says the same for a file; transition rules have none. */
+/**
+ * A CEL rule for the API server. `holds` makes the same check for a file. A transition rule, which
+ * compares with the old value, has no `holds`.
+ */
 export type Rule<T> = {
   readonly rule: string;
   readonly message: string;
@@ -36,7 +39,7 @@ export type Rule<T> = {
 
 export type Checks<T> = {
   readonly rules?: readonly Rule<T>[];
-  /** Checks that CEL cannot make, or not with so good a message. */
+  /** Checks that CEL cannot make, or for which it cannot give a good message. */
   readonly review?: (value: T, report: Report) => void;
   /** Rewrites a spelling that `etcd-ts up` accepts although the API server does not. */
   readonly coerce?: (written: unknown) => unknown;
@@ -112,9 +115,10 @@ function secretKey(description: string) {
 }
 
 /**
- * The API server refuses a new value that does not match. A stored one only gets a warning, so that
- * the rest of its object keeps working; no request is made with it. For `etcd-ts up` a Secret is a
- * folder, so a file is refused only for what no folder can be called.
+ * A name or key that must match a pattern. The API server refuses a new value that does not match.
+ * A stored value only gets a warning, so that the rest of its object keeps working, and the
+ * operator makes no request with it. For `etcd-ts up` a Secret is a folder, so a manifest file is
+ * refused only if the value cannot be the name of a folder.
  */
 function identifier(schema: z.ZodString, pattern: RegExp, complaint: string) {
   return checked(schema.meta({ pattern: pattern.source }), {
@@ -210,8 +214,8 @@ export function secretKeyRef(description: string, standardKey: string) {
 }
 
 /**
- * An object of a status. Only the operator writes it, so the type has all its fields, but the CRD
- * requires none: another release may have written fewer.
+ * The schema of an object in a status. Only the operator writes it, so the type has all its fields.
+ * The CRD requires none of them, because another release may have written fewer.
  */
 export function reported<T extends z.ZodRawShape>(description: string, shape: T) {
   return z.object(shape).partial().describe(description) as unknown as z.ZodObject<T>;

@@ -37,14 +37,17 @@ export function validate<S extends z.ZodType>(
   return { value: data as Parsed<S> | undefined, findings };
 }
 
-/** Finds only the unknown fields, of a value whose lists and texts no API server has bounded. */
+/**
+ * Finds the unknown fields, and skips all other checks, because no API server has bounded the lists
+ * and texts of this value.
+ */
 export function unknownFieldsIn(schema: z.ZodType, written: unknown, at: string): string[] {
   const walk: Walk = { findings: [], pathsOf: pathFinder(schema, at), skipsChecks: true };
   if (oversizeReason(written) === undefined) prune(schema, written, at, walk);
   return textsOf(walk.findings, 'doubt');
 }
 
-/** Each text may become a line of the status and an event. */
+/** Limits on the findings, because each may become a line of the status and an event. */
 const told = { countMax: 64, lengthMax: 1_024 };
 
 export function textsOf(
@@ -57,8 +60,9 @@ export function textsOf(
 }
 
 /**
- * Reads the spec of a stored object. The API server has checked it, so it fits the schema unless
- * the installed CRD is another one. Then `placeholder` stands in for it, and refers to no cluster.
+ * Reads the spec of a stored object. The API server has checked the spec, so it fits the schema
+ * unless a different CRD is installed. A spec that does not fit is replaced by `placeholder`, with
+ * a `clusterRef` that matches no cluster.
  */
 export function readSpec<S extends z.ZodType>(schema: S, stored: object, placeholder: object = {}) {
   const { value, findings } = validate(schema, (stored as { spec?: unknown }).spec ?? {}, 'spec');

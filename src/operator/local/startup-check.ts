@@ -14,12 +14,14 @@ export type StartupResult =
       /** What the user still has to fix. */
       readonly problems?: readonly string[];
     }
-  /** With `isOver` the failure is permanent and the run ends; otherwise it keeps trying. */
+  /**
+   * If `isOver` is set, the failure is permanent and the run ends. Otherwise the run keeps trying.
+   */
   | { readonly kind: 'fails'; readonly cause: string; readonly isOver: boolean };
 
 /** How long a serving cluster may wait for its remaining members before success is reported. */
 const COMPLETE_MS = 10_000;
-/** The overall limit; a member is silent while it replays a long log. */
+/** The overall limit. It is long, because a member does not answer while it replays a long log. */
 const WAIT_MS_MAX = 300_000;
 /** A member that has exited this many times is considered to be crash-looping. */
 const ENDS_MIN = 3;
@@ -50,7 +52,8 @@ export class StartupCheck {
         : undefined;
     }
     this.#servesSinceMs = undefined;
-    // Members without data exit at every start, but only a run that goes on can recover them.
+    // After a quorum loss, members without data exit at every start. That must not end the run,
+    // because the cluster can be recovered only while `etcd-ts up` runs.
     const loss = conditionIn(status, 'QuorumLost');
     const isLost = loss?.status === 'True';
     if (isLost && loss.reason !== 'Recovering')

@@ -12,9 +12,15 @@ export type LocalWorkload = {
 
 /** What `etcd-ts up` must remember between runs; everything else is observed. */
 export type LocalState = {
-  /** The cluster's identity, made on the first run: the initial cluster token comes from it. */
+  /**
+   * The cluster's identity, which is generated on the first run. The initial cluster token is
+   * derived from it.
+   */
   readonly uid: string;
-  /** Addresses and names are part of the membership, so a later run must use the same. */
+  /**
+   * The members' names and addresses are stored in etcd's member list, so a later run must use the
+   * same name and port.
+   */
   readonly clusterName: string;
   readonly basePort: number;
   readonly workloads: readonly LocalWorkload[];
@@ -22,7 +28,10 @@ export type LocalState = {
   readonly status: EtcdClusterStatus | undefined;
 };
 
-/** The file calls a plan's `bootstrap` `birth`, as every release has. */
+/**
+ * In the file, a plan's field `bootstrap` is called `birth`, because every release has stored it
+ * under that name.
+ */
 export function writeState(file: string, state: LocalState): void {
   const workloads = state.workloads.map(({ uid, plan: { bootstrap: birth, ...plan } }) => ({
     uid,
@@ -42,7 +51,10 @@ export function readState(file: string): LocalState | undefined {
   return state && { ...state, workloads: state.workloads.map(fromFile) };
 }
 
-/** Why a directory's cluster cannot be run under this name and port; undefined when it can. */
+/**
+ * Returns why the cluster in a directory cannot run under this name and port, or undefined if it
+ * can.
+ */
 export function mismatchOf(
   state: LocalState,
   wanted: { readonly dir: string; readonly clusterName: string; readonly basePort: number },

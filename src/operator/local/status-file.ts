@@ -29,8 +29,8 @@ export type RunState = 'starting' | 'running' | 'stopping' | 'stopped';
 
 /**
  * Writes `status.json` for scripts and `etcd-ts status`: the endpoints and each member's process.
- * It is replaced atomically, and only on changes. It is valid only while the process with this
- * `pid` and `startTime` runs, because a killed process cannot update it.
+ * The file is replaced atomically, and only when its content changes. It is valid only while the
+ * process with this `pid` and `startTime` runs, because a killed process cannot update it.
  */
 export class StatusFile {
   readonly #path: string;
@@ -50,7 +50,7 @@ export class StatusFile {
     };
     const text = `${JSON.stringify(content, undefined, 2)}\n`;
     if (text === this.#written) return;
-    // Every run rewrites it, so it need not survive a power loss.
+    // Every run rewrites the file, so it need not survive a power loss.
     replaceFile(this.#path, text, 'not-synced');
     this.#written = text;
   }

@@ -23,10 +23,13 @@ export type ProcessPlan = {
   readonly args: readonly string[];
   /** The arguments of an optional init step, which must succeed once before the member starts. */
   readonly first?: readonly string[] | undefined;
-  /** Set unless the user's environment has them. */
+  /** Variables to set, unless the user's environment already has them. */
   readonly env?: Readonly<Record<string, string>>;
   readonly logFile: string;
-  /** Records the running process, for the successor of a killed supervisor. */
+  /**
+   * The file that names the running process. If this supervisor is killed, the next supervisor
+   * finds the process there.
+   */
   readonly recordFile: string;
 };
 
@@ -54,7 +57,7 @@ export function inheritedEnvironment(): NodeJS.ProcessEnv {
 
 /**
  * Keeps one member's process running, as a kubelet keeps a container: restarts it when it dies,
- * stops it with SIGTERM first. Its life is what an ObservedInstance describes. A process that an
+ * stops it with SIGTERM first. Its life is what an ObservedPod describes. A process that an
  * earlier supervisor left behind is ended before a new one starts.
  *
  *   (leftover ends) → (its first step) → running ⇄ waiting to restart
@@ -70,7 +73,7 @@ export class Supervisor {
   #runId = 0;
   #restarts = 0;
   #failures = 0;
-  /** When the first of the exits in a row happened. */
+  /** When the current series of exits began. */
   #failingSinceMs = 0;
   #ended: { reason: string; exitCode: number } | undefined;
   #lastOutput = '';
@@ -189,7 +192,8 @@ export class Supervisor {
         ETCDTS_STOP_WITH_STDIN: '1',
         NOTIFY_SOCKET: '',
       },
-      // A group of its own: Ctrl-C in the terminal reaches us, and we stop the members in order.
+      // The member gets its own process group, so that Ctrl-C in the terminal reaches only `etcd-ts
+      // up`, which then stops the members in order.
       detached: true,
     });
     closeSync(log);
@@ -215,7 +219,10 @@ export class Supervisor {
     this.#options.onChange();
   }
 
-  /** `hasExitMessage` is false after a signal, when the last output does not explain the exit. */
+  /**
+   * `hasExitMessage` is false after a signal, because the last output then does not explain the
+   * exit.
+   */
   #exited(
     child: ChildProcess,
     ended: { readonly reason: string; readonly exitCode: number },

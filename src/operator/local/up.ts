@@ -99,7 +99,7 @@ class Up {
   #rejection = '';
   /** What the last pass refused or ignored. */
   #blockers: readonly string[] = [];
-  /** What was last said about each topic. */
+  /** The last messages that were printed for each topic. */
   readonly #told = new Map<string, readonly string[]>();
 
   constructor(options: UpOptions, { cluster, declared, remarks, written }: Manifest) {
@@ -162,7 +162,7 @@ class Up {
   async run(): Promise<number> {
     for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => this.#signalled());
     process.stdout.on('error', ({ code }: NodeJS.ErrnoException) => {
-      // Closed output (`up | head`) requests an orderly stop; a full disk does not.
+      // A closed output, as in `up | head`, asks for an orderly stop. A full disk does not.
       const isClosed = code === 'EPIPE' || code === 'EIO';
       if (isClosed && this.#signals === 0) this.#signalled();
     });
@@ -225,7 +225,7 @@ class Up {
     }
   }
 
-  /** Returns how long the next pass may wait. */
+  /** Runs one pass, and returns how long to wait before the next. */
   async #pass(): Promise<number> {
     this.#local.users.declare(this.#declared);
     return await this.#runner.pass({ ...this.#cluster, status: this.#local.status });
@@ -254,7 +254,7 @@ class Up {
     if (status.phase === 'QuorumLost') this.#adviseOnQuorum(state);
   }
 
-  /** Prints the messages that were not among the topic's last ones. */
+  /** Prints those messages that were not in the previous call for this topic. */
   #tell(topic: string, ...messages: readonly string[]): void {
     const before = this.#told.get(topic) ?? [];
     this.#told.set(topic, messages);
@@ -342,7 +342,11 @@ class Up {
     return { ...cluster, metadata: { ...cluster.metadata, uid, generation, namespace: 'default' } };
   }
 
-  /** After a restore, the status cannot tell a mistyped id from a finished one, but an edit can. */
+  /**
+   * Warns about an edit that gives `spec.restore.replaces` an unknown cluster ID. After a restore,
+   * the status cannot tell a mistyped ID from the ID of that finished restore. Here we know that
+   * the ID has just changed.
+   */
   #checkReplaces({ spec }: EtcdCluster): void {
     const { clusterID, restored } = this.#local.status ?? {};
     const id = spec.restore?.replaces;

@@ -7,12 +7,13 @@ import type { ClientAccess } from './client-access.ts';
 import type { LocalTrialOptions } from './local-trial.ts';
 import { inheritedEnvironment } from './supervisor.ts';
 
-/** As an EtcdBackup's default. */
+/** The same as the default timeout of an EtcdBackup. */
 const TIMEOUT_MS = 3_600_000;
 
 /**
- * Saves the backup before an update with a local process, in place of an EtcdBackup. The result is
- * not persisted: the next run repeats the command, and `--once` makes one backup of both.
+ * Saves the backup that precedes an update. It runs a local process in place of an EtcdBackup. The
+ * result is not persisted, so the next run repeats the command. `--once` ensures that the repeated
+ * command does not save a second backup.
  */
 export class LocalUpdateBackup {
   readonly #options: LocalTrialOptions;

@@ -114,7 +114,10 @@ const gcs = object('A bucket of Google Cloud Storage.', {
   proxy: proxy('Google'),
 });
 
-/** Anything but `.` and `..`. The API server's patterns have no lookahead. */
+/**
+ * Matches any part of a path except `.` and `..`. The pattern is awkward because the API server's
+ * regular expressions have no lookahead.
+ */
 const pathPart = '(([.]{0,2}[^/.]|[.]{3})[^/]*)?';
 const prefixPattern = new RegExp(`^${pathPart}(/${pathPart})*$`);
 

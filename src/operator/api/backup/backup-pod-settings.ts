@@ -6,7 +6,7 @@ import { omitUndefined, type Parsed } from '../schema.ts';
 /** How a pod that saves, streams or restores runs. Fields that are not given are absent. */
 export type BackupPodSettings = Parsed<z.ZodObject<ReturnType<typeof podSettingFields>>>;
 
-/** `standard` is a sentence on the default, if there is one. */
+/** `standard` is a sentence about the default, which is appended to the descriptions. */
 export function podSettingFields(
   standard = '',
   contextText = 'The pod context, merged over that of the members.',
@@ -26,7 +26,10 @@ export function podSettingFields(
 
 const settingNames = Object.keys(podSettingFields()) as readonly (keyof BackupPodSettings)[];
 
-/** Picks the settings from among other fields; undefined if none is given. */
+/**
+ * Picks the pod settings out of an object that has other fields too. Returns undefined if no
+ * setting is given.
+ */
 export function podSettingsOf(fields: BackupPodSettings): BackupPodSettings | undefined {
   const settings = omitUndefined(
     Object.fromEntries(settingNames.map((name) => [name, fields[name]])),

@@ -128,7 +128,8 @@ export const scheduleResource: Resource = {
   description: 'Backups of an EtcdCluster at set times, each of them an EtcdBackup.',
   spec: scheduleSpec,
   status: scheduleStatus,
-  // The limit for a CronJob, which appends eleven characters for each Job.
+  // This is Kubernetes' limit for the name of a CronJob, because it appends eleven characters to
+  // name each Job.
   nameRule: jobNameRule(52),
   columns: [
     clusterColumn,

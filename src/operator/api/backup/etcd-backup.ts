@@ -31,7 +31,10 @@ export const backupPlural = 'etcdbackups';
 /** Labels an EtcdBackup with the name of the schedule that created it. */
 export const scheduleLabel = 'etcd-ts.dev/backup-schedule';
 
-/** `true` says that an EtcdBackup without `encryption` is meant, even beside encrypted backups. */
+/**
+ * The value `true` confirms that an EtcdBackup is deliberately without `encryption`, although its
+ * destination holds encrypted backups.
+ */
 export const unencryptedAnnotation = 'etcd-ts.dev/unencrypted';
 
 /** One backup of a cluster. The stored data outlives this object. */
@@ -104,7 +107,7 @@ export const backupResource: Resource = {
   description: 'One backup of an EtcdCluster. Deleting it leaves what was saved where it is.',
   spec: backupSpec,
   status: backupStatus,
-  // The limit for a Job, whose name becomes a pod label.
+  // This is Kubernetes' limit for the name of a Job, because the name becomes a pod label.
   nameRule: jobNameRule(63),
   columns: [
     clusterColumn,

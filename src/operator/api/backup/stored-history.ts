@@ -1,6 +1,6 @@
 import { flag, integer, list, reported, text } from '../schema.ts';
 
-/** The status field with base/reports/history-summary.ts's entries. */
+/** The status field that holds the entries of base/reports/history-summary.ts. */
 export const storedHistories = list(
   'The histories at the destination, oldest first and at most eight.',
   reported('', {

@@ -9,7 +9,10 @@ function savedBackup(description: string) {
   });
 }
 
-/** An EtcdCluster only reports on backups: EtcdBackup and EtcdBackupSchedule ask for them. */
+/**
+ * An EtcdCluster only reports on backups. They are requested with an EtcdBackup or an
+ * EtcdBackupSchedule.
+ */
 export const backupFields = {
   spec: {},
   status: {

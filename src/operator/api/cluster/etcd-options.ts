@@ -15,7 +15,7 @@ export type RefusedFlags = {
   readonly mayBeOff: boolean;
 };
 
-/** Flags of the clustering group that users may still set. */
+/** Flags of the server's group "Clustering" that users may still set. */
 const freeClustering = ['pre-vote', 'auto-compaction-retention', 'auto-compaction-mode'];
 const freeSecurity = [
   ...['cors', 'host-whitelist'],
@@ -23,7 +23,7 @@ const freeSecurity = [
 ];
 /** Flags for a member's data and identity, and those that reconcile steps rely on. */
 const owned = ['name', 'data-dir', 'wal-dir', 'max-learners'];
-/** These are not in the flag table. The first is read before all other flags. */
+/** These flags are not in the flag table. `--config-file` is read before all other flags. */
 const ownedFiles = ['config-file', 'prefix-quota-file'];
 
 export const refusedFlags: readonly RefusedFlags[] = [
@@ -94,7 +94,9 @@ export function isDestructive(option: string): boolean {
   return currentName(given) === 'force-new-cluster';
 }
 
-/** The value of `--flag=value` among the options, the last one counting as in etcd. */
+/**
+ * Returns the value of `--flag=value` among the options. As in etcd, the last occurrence counts.
+ */
 export function optionValue(options: readonly string[], flag: string): string | undefined {
   for (const option of options.toReversed()) {
     const equals = option.indexOf('=');

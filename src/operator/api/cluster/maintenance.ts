@@ -19,7 +19,10 @@ import {
 } from '../schema.ts';
 import { optionValue } from './etcd-options.ts';
 
-/** A rule rather than a pattern, which the API server would quote in place of an explanation. */
+/**
+ * The schedule is checked by a CEL rule and not by a pattern. For a pattern, the API server's error
+ * would quote the regular expression instead of explaining the format.
+ */
 function cron(description: string) {
   return checked(text(description, { maxLength: 128 }), {
     rules: [
@@ -36,7 +39,10 @@ function cron(description: string) {
   });
 }
 
-/** CEL has no list of zones, but fails to tell the hour in one that the API server does not know. */
+/**
+ * CEL has no list of time zones. The rule asks for the hour in the zone instead, which fails if the
+ * API server does not know the zone.
+ */
 const zoneName = withRules(
   text('Such as Europe/Berlin. Default: UTC.', { minLength: 1, maxLength: 64 }),
   {
@@ -45,7 +51,9 @@ const zoneName = withRules(
   },
 );
 
-/** In a stored cluster a wrong window never opens, and the status warns of it. */
+/**
+ * If a stored cluster has an invalid window, that window never opens, and the status has a warning.
+ */
 const window = checked(
   object('', {
     schedule: cron(
@@ -91,7 +99,9 @@ function defragComplaint({ schedule, freeSpaceAbove }: Parsed<typeof defragField
   return `.freeSpaceAbove ${quantityComplaint}`;
 }
 
-/** A stored cluster ignores a policy that it cannot follow, with a warning. */
+/**
+ * If a stored cluster has a policy that cannot be followed, the policy is ignored with a warning.
+ */
 const defrag = checked(defragFields, {
   rules: [
     {
@@ -119,12 +129,15 @@ const compactionFields = object(
   },
 );
 
-/** A shorter time is a slip, such as 1ms for 1m, and what it deletes does not come back. */
+/**
+ * A time below one minute is probably a typing error, such as 1ms for 1m, and compacted revisions
+ * cannot be brought back.
+ */
 function isTooShort({ keepWithin = '1m' }: Parsed<typeof compactionFields>): boolean {
   return toMs(keepWithin) < 60_000;
 }
 
-/** A stored cluster ignores too short a time, with a warning. */
+/** If a stored cluster has too short a time, the policy is ignored with a warning. */
 const compaction = checked(compactionFields, {
   rules: [
     {
@@ -171,8 +184,9 @@ export function compactionOptions(spec: Compacting): readonly string[] {
 }
 
 /**
- * The field becomes options, so a change of it is an update like any other: it has a canary, waits
- * for a window and can be rolled back. They come last, where they override the manifest's own.
+ * Turns `spec.maintenance.compaction` into server flags, so that changing it is an update like any
+ * other: it has a canary, waits for a window and can be rolled back. These flags come last, so they
+ * override the same flags in `spec.etcdOptions`.
  */
 export function withCompactionOptions<T extends Compacting>(spec: T): T {
   return { ...spec, etcdOptions: [...spec.etcdOptions, ...compactionOptions(spec)] };

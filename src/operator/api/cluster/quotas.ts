@@ -24,7 +24,10 @@ import {
   unquoted,
 } from '../schema.ts';
 
-/** Every watcher of the cluster receives the whole status at each change. */
+/**
+ * The status lists only this many prefixes, because every watcher of the EtcdCluster receives the
+ * whole status at each change.
+ */
 export const listedPrefixesMax = 100;
 
 const quota = checked(
@@ -62,8 +65,9 @@ const description =
   'A change restarts no member.';
 
 const quotas = checked(listBy(description, 'prefix', quota).max(prefixQuotasMax), {
-  // CEL cannot afford to compare all pairs, so the API server stores nested prefixes. They are only
-  // a doubt, because a mistake in one tenant's entry must not leave the cluster unmanaged.
+  // Comparing all pairs of prefixes would exceed CEL's cost limit, so the API server stores nested
+  // prefixes. They are reported as a `doubt` (a warning for a stored object), because a mistake in
+  // one tenant's entry must not leave the whole cluster unmanaged.
   review(all, { doubt }) {
     const sized = inBytes(all);
     for (const { at, message } of quotaProblems(sized)) {

@@ -15,11 +15,14 @@ import {
   toMs,
 } from '../schema.ts';
 
-/** Set to the token in the status, it confirms a recovery from the remaining data. */
+/**
+ * A user sets this annotation to the token in the status, to confirm a recovery from the remaining
+ * data.
+ */
 export const recoverAnnotation = 'etcd-ts.dev/recover-quorum';
 /** The token needs this ending if a backup has writes that the survivor lacks. */
 export const olderCopySuffix = '-older';
-/** Set to the same token, it acknowledges the possible data loss. */
+/** A user sets this annotation to the same token, to acknowledge the possible data loss. */
 export const acceptLossAnnotation = 'etcd-ts.dev/accept-data-loss';
 
 const keepByDefault = '24h';
@@ -64,7 +67,7 @@ const dataCopy = reported('', {
 
 /** The data from which the cluster can be recovered. */
 const remains = {
-  // So a leftover annotation cannot confirm a later recovery.
+  // The token changes so that a leftover annotation cannot confirm a later recovery.
   confirmation: text("The token for the annotations. It changes with the survivor's log."),
   survivor: text('The member whose data the cluster continues with.'),
   lostMembers: texts('The members whose data is lost.'),

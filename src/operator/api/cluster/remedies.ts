@@ -15,7 +15,10 @@ export type RemedyStatus = Parsed<typeof remedy>;
 /** Without an object, the command acts on the EtcdCluster. */
 export type Remedy = Omit<RemedyStatus, 'object'> & { readonly object?: string | undefined };
 
-/** A remedy that takes its problem, and by default its cause, from the message that it follows. */
+/**
+ * A remedy that is appended to a message. That message becomes its `problem`, and the message's
+ * reason is its default `cause`.
+ */
 export type Suggestion = Pick<Remedy, 'action' | 'command'> & Partial<Remedy>;
 
 export const remedyFields = {
@@ -28,7 +31,7 @@ export const remedyFields = {
   },
 };
 
-/** How a message gives a remedy. The command comes last, so that it can be copied. */
+/** Formats a remedy for a message. The command comes last, so that it is easy to copy. */
 export function formatRemedy({ action, command }: Suggestion): string {
   return `${action}: ${command}`;
 }

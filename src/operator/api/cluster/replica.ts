@@ -20,7 +20,9 @@ import {
   withRules,
 } from '../schema.ts';
 
-/** Follows the ID in `reseeds` for a cluster that takes writes. */
+/**
+ * To reseed a cluster that accepts writes, the user must append this suffix to the ID in `reseeds`.
+ */
 export const primarySuffix = '-primary';
 
 const endpoint = text('', {
@@ -63,7 +65,8 @@ const promoteFields = object(
     force: flag(
       'Promote without the source. Changes that have not arrived are lost, and clients list again.',
     ).default(false),
-    // No default: a refused value is known by the hash of its fields.
+    // This field has no default. A refused request is recognized by the hash of its fields, and a
+    // default would change that hash.
     acceptLoss: flag(
       'With force: promote even if the source still answers and has changes that the replica lacks.',
     ).optional(),
@@ -178,12 +181,15 @@ type WithStatus = {
     | undefined;
 };
 
-/** A restore or a new seed makes another cluster, whose role is unknown at first. */
+/**
+ * Returns `status.replica` if it is about the current cluster ID. A restore or a reseed creates a
+ * cluster with another ID, whose role is unknown at first.
+ */
 export function replicaStatusOf({ status }: WithStatus): ReplicaStatus | undefined {
   return status?.replica?.clusterID === status?.clusterID ? status?.replica : undefined;
 }
 
-/** Whether the members last said that they refuse writes. The spec does not decide that. */
+/** Whether the members last reported that they refuse writes. The spec does not decide this. */
 export function isReplica(cluster: WithStatus): boolean {
   const role = replicaStatusOf(cluster)?.role;
   return role === 'Replica' || role === 'Promoting';

@@ -34,30 +34,37 @@ export type RestoreSource = {
   readonly name: string | undefined;
   /** Which history to take, and how far to replay its changes. */
   readonly point?: RestorePoint;
-  /** Only the keys with this prefix are restored. A restore in place never has one. */
+  /** Only the keys with this prefix are restored. An in-place restore never has a prefix. */
   readonly keyPrefix?: string;
-  /** The private key of an encrypted backup; a file is for `etcd-ts up`. */
+  /** The private key of an encrypted backup: a key of a Secret, or a file for `etcd-ts up`. */
   readonly identity?: { readonly name: string; readonly key: string } | { readonly path: string };
   /**
-   * Each pass fills in what is not given from the EtcdBackup (features/restore/named-backups.ts).
+   * Each pass takes the missing settings from the EtcdBackup (features/restore/named-backups.ts).
    */
   readonly pod?: BackupPodSettings;
   readonly timeoutSeconds?: number;
-  /** Set by the operator: the revision from which the bump counts at least. */
+  /** Set by the operator. The revision bump counts from at least this revision. */
   readonly bumpFrom?: number;
-  /** Set by the operator for the annotation below. */
+  /** Set by the operator if the cluster has the annotation `start-empty` (see below). */
   readonly allowsEmpty?: true;
 };
 
 /**
- * With the object's UID: lets a new cluster begin without data, if the destination of its restore
- * is empty, or beside the EtcdBackups of an earlier cluster.
+ * Set to the EtcdCluster's UID, this annotation lets a new cluster start without data. It is needed
+ * if the destination of the cluster's restore is empty, or if the namespace has EtcdBackups of an
+ * earlier cluster of the same name.
  */
 export const startEmptyAnnotation = 'etcd-ts.dev/start-empty';
-/** With this value a manifest never waits beside such EtcdBackups. It does not affect a restore. */
+/**
+ * With this value of the annotation, a new cluster never waits because of such EtcdBackups. The
+ * value does not affect a restore.
+ */
 export const startEmptyAlways = 'always';
 
-/** At most one of `toRevision`, `toTime` and `latest` is set; `takesLatest` has the default. */
+/**
+ * At most one of `toRevision`, `toTime` and `latest` is set. `takesLatest` decides what happens if
+ * none is.
+ */
 type RestorePoint = {
   readonly toRevision?: number;
   readonly toTime?: string;
@@ -67,12 +74,17 @@ type RestorePoint = {
   readonly history?: string;
 };
 
-/** The source of a replica. Its seed takes the same way as a backup, but keeps the revision. */
+/**
+ * The source of a replica. A replica's first copy (its seed) is loaded in the same way as a backup,
+ * except that the revision is not bumped.
+ */
 export type SeedPlace = {
   readonly source: ReplicaSource;
-  /** The cluster that stops for it. */
+  /** In a reseed, the ID of the cluster that is stopped and replaced. */
   readonly replaces?: string;
-  /** Whether the manifest lacks authentication, so that the operator would have no login. */
+  /**
+   * Set if the manifest does not enable authentication, so that the operator would have no login.
+   */
   readonly isOpen?: true;
 };
 
@@ -104,16 +116,19 @@ const timePattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
 const idPattern = /^[0-9a-f]{1,16}$/;
 const historyPattern = /^[0-9a-f]{8}$/;
-/** It is an argument of a command, which cannot have a NUL. */
+/** The prefix is passed as a command-line argument, which cannot contain a NUL. */
 const keyPrefixPattern = '^[^\\x00-\\x1f]+$';
 const timeoutHoursDefault = 2;
 
-/** The time that the trial may take, and the restore itself again. */
+/** The time limit for the trial restore. The real restore gets the same time again. */
 export function restoreTimeoutSeconds({ timeoutSeconds }: RestoreSource): number {
   return timeoutSeconds ?? timeoutHoursDefault * 3_600;
 }
 
-/** How messages name the request for a restore in place, and the patch that takes it back. */
+/**
+ * Returns the field that requested an in-place restore, for messages, and the patch that withdraws
+ * the request.
+ */
 export function restoreRequest(from: RestoreSource | undefined) {
   return seedOf(from)
     ? { field: 'spec.replica.reseeds', withdrawn: { replica: { reseeds: null } } }
@@ -122,7 +137,8 @@ export function restoreRequest(from: RestoreSource | undefined) {
 
 /**
  * Whether all stored changes are restored, which is the default unless one snapshot is named. The
- * parser does not fill it in, because that would change `restoreHash`, which workloads have stored.
+ * parser does not fill in that default, because that would change `restoreHash`, which workloads
+ * have stored.
  */
 export function takesLatest({ place, name, point }: RestoreSource): boolean {
   if (replaysChanges(point)) return point.latest === true;
@@ -183,8 +199,9 @@ function sourceFields(nameDefault: string, aboutKeys: string) {
       pattern: historyPattern,
       expected: 'eight hexadecimal digits, in quotes',
     }).optional(),
-    // kubectl and the API server drop a null, so a blank optional text would restore every tenant.
-    // Here it leaves an object without its required field.
+    // The prefix is wrapped in an object on purpose. kubectl and the API server drop a null, so an
+    // optional string that was left blank would restore the keys of every tenant. Here a blank
+    // leaves an object without its required field, which is refused.
     keys: object(aboutKeys, {
       prefix: text('The start of the keys, such as /tenant-a/.', {
         maxLength: 256,
@@ -283,7 +300,10 @@ const namedRule: Rule<Source> = {
   holds: (self) => count(self.backupRef, self.name, self.toRevision, self.toTime, self.latest) > 0,
 };
 
-/** Without the field, the API server would drop it, and every tenant would be restored. */
+/**
+ * The schema has `keys` only so that this rule can refuse it. The API server would drop an unknown
+ * field, and the keys of every tenant would be restored.
+ */
 const wholeRule: Rule<Source> = {
   rule: '!has(self.keys)',
   message:
@@ -302,7 +322,10 @@ const restoring = reported('Present during an in-place restore, once its trial h
   ).exactOptional(),
 });
 
-/** Set to `status.revisionDroppedFrom`, it acknowledges that the revision went back. */
+/**
+ * A user sets this annotation to `status.revisionDroppedFrom`, to acknowledge that the revision
+ * went back.
+ */
 export const acceptRevisionDropAnnotation = 'etcd-ts.dev/accept-revision-drop';
 
 export const restoreFields = {
@@ -360,6 +383,7 @@ function sourceOf(written: Source): RestoreSource {
 function restoreOf(written: Parsed<typeof inPlace>): RestoreSpec {
   const restore = { ...sourceOf(written), replaces: written.replaces.replace(/^0+(?=.)/, '') };
   if ((written.name ?? written.backupRef ?? written.history) !== undefined) return restore;
-  // Every earlier restore left another cluster's history at the destination.
+  // Default to the backups of the cluster that is replaced, because every earlier restore left
+  // another cluster's history at the destination.
   return { ...restore, point: { clusterID: restore.replaces, ...restore.point } };
 }

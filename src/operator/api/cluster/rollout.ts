@@ -83,7 +83,10 @@ export function withoutEtcdVersion<T extends Image>(spec: T): T {
   return hasEtcdVersion(spec) ? { ...spec, version: undefined } : spec;
 }
 
-/** An etcd-ts image with an etcd version as its tag can exist only in a custom registry. */
+/**
+ * Whether `version` is a version of etcd by mistake. With a custom registry it is taken as given,
+ * because an etcd-ts image there may have such a tag.
+ */
 function hasEtcdVersion({ version = '', imageRegistry }: Image): boolean {
   return etcdVersionPattern.test(version) && imageRegistry === undefined;
 }
@@ -93,7 +96,8 @@ const flagPattern = (names: readonly string[]): string =>
 
 /**
  * The list is validated as a whole, and only when it changes. A cluster with an option that
- * predates its rule can still be scaled and updated, but must drop it with the next list change.
+ * predates its rule can still be scaled and updated, but must drop that option with the next change
+ * of the list.
  */
 const etcdOptions = checked(
   list(
@@ -127,7 +131,10 @@ const etcdOptions = checked(
   },
 ).transform((options) => options.filter((option) => !isDestructive(option)));
 
-/** What the members' container always has. The first release stored other values, too. */
+/**
+ * The members' container always has these settings. The first release also accepted other values,
+ * so stored clusters may have them.
+ */
 const fixedSecurity = {
   allowPrivilegeEscalation: false,
   privileged: false,

@@ -105,7 +105,8 @@ const storageSpec = checked(
 );
 
 export const storageFields = {
-  // The default is complete, because the API server validates it before applying nested ones.
+  // This default is spelt out in full, because the API server validates it before it applies the
+  // defaults of nested fields.
   spec: { storageSpec: storageSpec.prefault(storageSpec.parse({}) as object) },
   status: {
     storage: reported('The move to new volumes after a change of storageSpec.', {

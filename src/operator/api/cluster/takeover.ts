@@ -37,30 +37,36 @@ export type OldService = {
 };
 
 /**
- * What a confirmed takeover relies on, and all that it may touch. The status keeps it, because the
- * old objects change and go. It names secrets and holds none.
+ * The record of the old StatefulSet: everything that a confirmed takeover relies on and may touch.
+ * It is kept in the status, because the old objects change and are deleted. It names Secrets, but
+ * holds no secret values.
  */
 export type Source = {
   readonly name: string;
   readonly uid: string;
   readonly chart: 'Bitnami' | 'kamaji-etcd' | 'plain';
   readonly release?: string | undefined;
-  /** The Job with which an upgrade of the chart would remove all members that it does not know. */
+  /** The chart's upgrade hook: a Job that would remove all members that the chart does not know. */
   readonly hookJob?: string | undefined;
   readonly container: string;
   readonly selector: Labels;
   readonly updateStrategy: object;
   readonly headless: string;
   readonly services: readonly OldService[];
-  /** By ordinal. `claimUid` names the claim on which the member was last healthy. */
+  /**
+   * The old members, by ordinal. `claimUid` names the claim on which the member was last healthy.
+   */
   readonly members: readonly {
     readonly id: string;
     readonly peerUrl: string;
     readonly claimUid?: string;
   }[];
-  /** Every member had applied this much. A server that confirms less is another cluster. */
+  /**
+   * Every member had applied this Raft index. A server that reports a lower index belongs to
+   * another cluster.
+   */
   readonly raftIndex: number;
-  /** These two are the first pod's. */
+  /** The directories of the first pod. */
   readonly dataDir: string;
   readonly walDir?: string | undefined;
   readonly options: readonly string[];
@@ -68,7 +74,10 @@ export type Source = {
   readonly volume: {
     readonly size: string;
     readonly className?: string | undefined;
-    /** The size in the confirmed manifest. A later one takes precedence, even if it is smaller. */
+    /**
+     * The volume size in the manifest at the confirmation. If the manifest later names another
+     * size, that size takes precedence, even if it is smaller.
+     */
     readonly confirmedSize?: string;
   };
   readonly tls: Readonly<Partial<Record<'peer' | 'client', OldPortTls | undefined>>>;

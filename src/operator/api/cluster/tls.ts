@@ -34,12 +34,15 @@ export type PortTls = {
   readonly durationMs: number;
   /** A certificate is renewed this long before it expires. */
   readonly renewBeforeMs: number;
-  /** A manifest can set these two only for the client port. */
+  /** A manifest can set `allowPlaintext` and `awaitClients` only for the client port. */
   readonly allowPlaintext?: true;
   readonly awaitClients?: true;
-  /** Set if the operator has chosen this, and not the manifest. */
+  /** Set if this is the operator's default, and not requested by the manifest. */
   readonly isDefault?: true;
-  /** Set if clients still get http addresses, because they may know the data by those. */
+  /**
+   * Set if clients are still given http addresses, because they may identify their data by those
+   * addresses.
+   */
   readonly keepsHttpAddresses?: true;
 };
 
@@ -61,7 +64,7 @@ export const certificateBounds = Object.freeze({
 });
 
 export const certManagerGroup = 'cert-manager.io';
-/** The second entry is the community operator's former name for the first. */
+/** `cert-manager` is the community operator's former name for the provider `cert-manager.io`. */
 const certManagerProviders = [certManagerGroup, 'cert-manager'] as const;
 
 const extraNamePattern = /^(\*\.)?[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_])?$/;
@@ -234,15 +237,18 @@ const tls = checked(portChoices, {
 });
 
 /**
- * Its certificates last long, because a manifest without TLS gives no hint that a paused or absent
- * operator would let the members lose each other.
+ * The default certificates last three years. A user who has not asked for TLS cannot know that the
+ * members would lose contact if the certificates expired while the operator is paused or absent.
  */
 export const defaultPeerTls: PortTls = {
   ...portOf({ provider: 'auto', clientCertAuth: true, auto: { duration: '1095d' } }),
   isDefault: true,
 };
 
-/** For a cluster that begins with passwords. It accepts plaintext too, so it cuts off no client. */
+/**
+ * The default for a cluster that is created with authentication. The port accepts plaintext too, so
+ * no client is cut off.
+ */
 export const defaultClientTls: PortTls = {
   ...defaultPeerTls,
   clientCertAuth: false,
@@ -287,7 +293,7 @@ export const tlsFields = {
   },
 };
 
-/** Expands the community's short form. */
+/** Expands the short form of the community operator (`provider` and `providerCfg`). */
 function longForm({ provider = 'auto', providerCfg }: Tls): PortTlsFields {
   const written: NonNullable<Tls['providerCfg']>['certManagerCfg'] =
     providerCfg?.[isManaged(provider) ? 'certManagerCfg' : 'autoCfg'];

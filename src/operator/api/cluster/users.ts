@@ -41,7 +41,10 @@ export function revocationsInStatus({ status }: WithAuth): readonly Revocation[]
   }));
 }
 
-/** The Secret key with root's password. Unless the spec manages root, it is the one last used. */
+/**
+ * Returns the Secret and key that hold root's password. If `spec.auth` names no Secret and does not
+ * enable authentication, this is the Secret that was used last.
+ */
 export function rootSecret({ metadata, spec, status }: WithAuth) {
   const own = `${metadata.name}-root`;
   const given = spec.auth?.rootCredentialsSecretRef?.name;
@@ -50,8 +53,8 @@ export function rootSecret({ metadata, spec, status }: WithAuth) {
 }
 
 /**
- * Whether the operator's own clients log in as root: etcd requires that, or is about to. A
- * password does no harm while authentication is off.
+ * Whether the operator's own clients log in as root, because etcd requires authentication or soon
+ * will. Sending a password does no harm while authentication is off.
  */
 export function needsRootLogin({ spec, status }: WithAuth): boolean {
   return spec.auth?.enabled === true || status?.auth?.rootSecret !== undefined;
@@ -63,8 +66,9 @@ export function willRequireAuth({ spec, status }: WithAuth): boolean {
 }
 
 /**
- * Whether founders enable authentication. Removing `spec.auth` leaves it on, and so must a restore
- * in place from an older backup.
+ * Whether the initial members of a new or restored cluster enable authentication. Removing
+ * `spec.auth` leaves authentication on, so an in-place restore from an older backup must leave it
+ * on too.
  */
 export function foundsWithAuth(
   cluster: WithAuth & { readonly spec: { readonly restore?: unknown } },

@@ -105,12 +105,14 @@ export type WarningReason = { [Title in keyof Sections]: keyof Sections[Title] }
 
 export type Warning = {
   readonly reason: WarningReason;
-  /** The problem alone. Its entry in `status.warnings` goes on with the remedies. */
+  /** Describes only the problem. In `status.warnings`, the remedies are appended to it. */
   readonly message: string;
   readonly member?: string;
-  /** They stay out of `status.remedies`, because a healthy cluster needs no action. */
+  /**
+   * These remedies are not listed in `status.remedies`, because a healthy cluster needs no action.
+   */
   readonly remedies?: readonly Suggestion[];
-  /** Replaces the entry in `status.warnings`, where a release has worded that differently. */
+  /** Replaces the whole entry in `status.warnings`, to keep the wording of an earlier release. */
   readonly text?: string;
 };
 

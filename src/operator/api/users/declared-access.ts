@@ -29,7 +29,7 @@ export const nameInEtcd = text("Its name in etcd. Default: this object's own.", 
   maxLength: 256,
 }).optional();
 
-/** `field` holds the name in etcd. */
+/** `field` is the name of the spec field that holds the name in etcd. */
 export function identityRules(field: string): readonly Rule<unknown>[] {
   return [
     {

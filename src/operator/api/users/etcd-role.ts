@@ -63,8 +63,9 @@ const permission = checked(
 );
 
 /**
- * An empty prefix is often a variable that was not set. A stored role that has one keeps every key.
- * The rule exempts it by itself, because Kubernetes 1.30 would refuse each write of its status.
+ * An empty prefix is refused, because it is often a variable that was not set. A stored role with
+ * an empty prefix keeps its access to every key. The rule itself exempts an unchanged list, because
+ * Kubernetes 1.30 would otherwise refuse each write of that role's status.
  */
 const permissions = checked(list('Permissions that are not listed are revoked.', permission, 256), {
   rules: [

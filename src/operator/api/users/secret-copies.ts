@@ -54,7 +54,7 @@ export const secretCopies = list(
   COPIES_MAX,
 );
 
-/** A copy in one of these states has had consent, so it may have been written. */
+/** The target namespace has consented to a copy in one of these states, so the copy may exist. */
 const consentedStates = [
   'Delivering',
   'Delivered',
