@@ -52,7 +52,7 @@ export async function runBackup(
     input: processInput,
     userAgent: ownUserAgent,
   };
-  // A prefix may have any bytes.
+  // The arguments are read as raw bytes, because a key prefix need not be UTF-8.
   const read = () => Promise.resolve(readCommandLine(root, rawArguments(argv)));
   return await runCommand(read, surroundings);
 }

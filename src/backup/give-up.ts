@@ -58,7 +58,8 @@ export async function recordDecision(
       for (const { name } of files) await store.remove(name);
       print(`history ${id} ${files.length > 0 ? 'is no longer' : 'was not'} given up`);
     } else {
-      // A repeated decision has a later time, before which the history's writes raise no warning.
+      // Each decision is a new file with the current time. Only what the history stores after that
+      // time raises a warning, so repeating the command silences the warning.
       await store.create(givenUpName(id, clock.wallMs()), '');
       print(`history ${id} is given up; its backups stay, and --undo takes that back`);
     }

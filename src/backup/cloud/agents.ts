@@ -22,7 +22,10 @@ export function httpProxyFor(
   return proxy?.scheme === 'http' ? proxy : undefined;
 }
 
-/** Changes the error itself, because the SDKs decide by its other fields whether to retry. */
+/**
+ * Adds the advice to the existing error instead of wrapping it, because the SDKs decide by the
+ * error's other fields whether to retry.
+ */
 export function addProxyAdvice(error: Error, proxy: Proxy, to: HostPort): void {
   const advice = ` (${proxyAdvice(proxy, to)})`;
   if (!error.message.endsWith(advice)) error.message = errorText(error) + advice;
@@ -37,7 +40,7 @@ export async function dialTls(to: ConnectionOptions, environment: Environment): 
   socket.once('timeout', () => socket.destroy(new Error('no answer in time')));
   await tunnel(socket, proxy, place).catch((error: Error) => {
     addProxyAdvice(error, proxy, place);
-    // The first mark asks Amazon's SDK for another attempt, the second `withAttempts`.
+    // `$retryable` makes Amazon's SDK try again, and `code` makes `withAttempts` try again.
     throw Object.assign(error, { $retryable: {}, code: 'ECONNABORTED' });
   });
   socket.setTimeout(0);
@@ -45,8 +48,9 @@ export async function dialTls(to: ConnectionOptions, environment: Environment): 
 }
 
 /**
- * Agents for the SDKs of Azure and Google, which would wait for ever for a silent server. `ca` adds
- * to the usual authorities, since tokens come from another host. Plain HTTP takes no proxy.
+ * HTTP agents with timeouts for the SDKs of Azure and Google, which would otherwise wait for ever
+ * for a silent server. `ca` is trusted in addition to the usual CAs, because tokens come from
+ * another host. Plain HTTP does not go through a proxy.
  */
 export function agentsFor(ca: string | undefined, environment: Environment): (url: URL) => Agent {
   const trust = ca && { secureContext: createSecureContext({ ca: withDefaultCas(ca) }) };
@@ -72,7 +76,7 @@ function watching(agent: Agent, dial: (to: ClientRequestArgs) => Promise<Socket>
     }, done);
     return undefined;
   };
-  // The agent gives an idle socket another timeout.
+  // The agent changes the timeout of an idle socket, so it is set again on reuse.
   const reuse = agent.reuseSocket.bind(agent);
   agent.reuseSocket = (socket: Socket, request: ClientRequest) => {
     reuse(socket.setTimeout(silenceMs), request);

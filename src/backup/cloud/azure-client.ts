@@ -8,7 +8,10 @@ import { logIn } from './requests.ts';
 import { prepareSdkLogins } from './sdk-logins.ts';
 import { readCaCertificates } from './settings.ts';
 
-/** The same in all of Azure's clouds. The SDK would take another from the endpoint's challenge. */
+/**
+ * The token scope, which is the same in all of Azure's clouds. Left to itself, the SDK would use
+ * the scope that the endpoint's challenge names.
+ */
 const storageScope = 'https://storage.azure.com/.default';
 const loginRemedy =
   'set AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN or AZURE_STORAGE_CONNECTION_STRING; a pod ' +
@@ -37,9 +40,10 @@ export function containerClient(
   }
 }
 
-/** The SDK reads its `AZURE_` variables from the process itself. */
+/** The SDK reads its `AZURE_` variables from `process.env`, not from `environment`. */
 function identityOf(environment: Environment): TokenCredential {
-  // The SDK would ask the public cloud to confirm a given authority, even from a private one.
+  // The SDK would otherwise ask Azure's public cloud to confirm the configured authority, even when
+  // it runs in a private cloud.
   const disableInstanceDiscovery = Boolean(environment['AZURE_AUTHORITY_HOST']);
   const chain = new DefaultAzureCredential({ disableInstanceDiscovery });
   return {

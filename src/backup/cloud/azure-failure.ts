@@ -33,7 +33,7 @@ const remedies: Readonly<Record<string, string>> = {
 
 function refusalOf(error: unknown): Refusal | undefined {
   const { name, response, message } = error as RestError;
-  // An error with a good status is an answer that cannot be parsed.
+  // An error with a success status means that the answer could not be parsed.
   if (name !== 'RestError' || response === undefined || response.status < 300) return undefined;
   // An answer to HEAD has no body, and a gateway's page has no code.
   const code = response.headers.get('x-ms-error-code') ?? '';

@@ -21,8 +21,8 @@ const writeIdKey = 'write_id';
 type Sending = { readonly abortSignal?: AbortSignal };
 
 /**
- * Block blobs in a container of Azure Blob Storage. An upload cannot be aborted: Azure drops
- * uncommitted blocks a week after the last one, and no listing shows them meanwhile.
+ * Block blobs in a container of Azure Blob Storage. An upload cannot be aborted. Azure drops
+ * uncommitted blocks a week after the last block was sent, and no listing shows them meanwhile.
  */
 export class AzureService implements ObjectService {
   readonly #container: ContainerClient;
@@ -37,7 +37,7 @@ export class AzureService implements ObjectService {
     this.#prefix = prefix;
   }
 
-  /** A page may be empty and still have a successor. */
+  /** An empty page does not end the listing: more pages may follow. */
   async list(): Promise<readonly StoredFile[]> {
     const files: StoredFile[] = [];
     let continuationToken = '';
@@ -46,7 +46,8 @@ export class AzureService implements ObjectService {
       const page = await send(() =>
         this.#container.listBlobsByHierarchy('/', { prefix: this.#prefix }).byPage(after).next(),
       ).catch((error: unknown) => {
-        // The SDK takes any answer with 200 for a listing, and stumbles over its missing parts.
+        // The SDK parses any answer with status 200 as a listing, and throws a TypeError if parts
+        // are missing.
         const isMalformed = error instanceof TypeError && !('code' in error);
         throw isMalformed || (error as RestError).statusCode === 200 ? notAListing() : error;
       });
@@ -89,7 +90,8 @@ export class AzureService implements ObjectService {
     const ids: string[] = [];
     return Promise.resolve({
       async send(part, stop) {
-        // All writers of a name share its blocks, whose ids must have one length.
+        // All writers of a blob share its uncommitted blocks, so each id includes the write id.
+        // Azure requires that all ids of a blob have the same length.
         const id = btoa(`${object.writeId}-${`${ids.length}`.padStart(5, '0')}`);
         const md5 = md5Of(part);
         const checked = md5 && { transactionalContentMD5: md5 };
@@ -111,7 +113,7 @@ export class AzureService implements ObjectService {
     return hasCode(error, 'BlobAlreadyExists', 'ConditionNotMet');
   }
 
-  /** Azure always keeps metadata. */
+  /** Azure always keeps metadata, so an object without a write id is another writer's. */
   isForeignAfter(): boolean {
     return true;
   }
@@ -139,7 +141,10 @@ function withoutOverwriting({ about, writeId }: NewObject) {
   return { conditions: { ifNoneMatch: '*' }, metadata: { ...about, [writeIdKey]: writeId } };
 }
 
-/** Azure refuses a body that does not match. OpenSSL in FIPS mode has no MD5. */
+/**
+ * Azure refuses a body that does not match its MD5. In FIPS mode OpenSSL has no MD5, so none is
+ * sent.
+ */
 function md5Of(body: Uint8Array): Uint8Array | undefined {
   return getFips() === 0 ? createHash('md5').update(body).digest() : undefined;
 }

@@ -28,7 +28,9 @@ export const azureFlags: readonly Flag[] = [
 
 const connectionVariable = 'AZURE_STORAGE_CONNECTION_STRING';
 
-/** Flags take precedence over a connection string, and that over the other variables. */
+/**
+ * Flags take precedence over a connection string, which takes precedence over the other variables.
+ */
 export function readAzureSettings(
   location: CloudLocation,
   flags: FlagValues,
@@ -76,7 +78,7 @@ function checkLocation({ bucket, prefix }: CloudLocation): void {
     const rule = '3 to 63 lower-case letters, digits and single hyphens';
     throw badArguments(`${bucket} is not the name of an Azure container: ${rule}`);
   }
-  // A blob would get another name than the one that a listing looks for.
+  // Azure would rewrite such a name, and a listing would then not find the blob.
   if (/\\|\.\//.test(prefix)) {
     throw badArguments(`${prefix}: on Azure a prefix has no backslash, and no dot before a slash`);
   }

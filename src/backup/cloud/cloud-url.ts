@@ -44,7 +44,10 @@ export async function storeAt(
   return new ObjectStore(location, await cloud.open({ bucket, prefix }, flags, environment));
 }
 
-/** A mistyped URL must not become a local `folder` or `file`, which is lost with the machine. */
+/**
+ * Refuses a mistyped URL. It would otherwise be taken for a local folder or file, which is lost
+ * with the machine.
+ */
 export function refuseMistypedUrl(text: string, local: 'folder' | 'file'): void {
   const url = /^(?:s3:)?https?:\//i.test(text) ? URL.parse(text.replace(/^s3:/i, '')) : null;
   if (url !== null)
@@ -78,7 +81,7 @@ function suggestedUrl({ hostname, origin, pathname }: URL): string {
   return `--azure-account=${account}${endpoint} azblob:/${path.replace('BUCKET', 'CONTAINER')}`;
 }
 
-/** An emulator is known by its usual port or path. Any other server probably speaks S3. */
+/** An emulator is recognized by its usual port or path. Any other server probably speaks S3. */
 function atOtherServer(origin: string, path: string): string {
   const [, account = '', rest] = /^\/([^/]*)\/*(.*)$/.exec(path) ?? [];
   if (origin.endsWith(':10000') || account === 'devstoreaccount1') {

@@ -1,4 +1,6 @@
-/** The clouds that can hold backups. Each one's SDK is loaded when a location names it. */
+/**
+ * The clouds that can hold backups. A cloud's SDK is loaded only when a location names that cloud.
+ */
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../command-support/failure.ts';
 import type { Environment } from '../../command-support/session/global-flags.ts';
@@ -13,7 +15,7 @@ export type Cloud = {
   readonly bucketWord: string;
   readonly flags: readonly Flag[];
   readonly endpointFlag: string;
-  /** The variables that hold keys. */
+  /** The environment variables that hold the access keys. */
   readonly keys: string;
   /** Schemes that other tools use for this cloud. */
   readonly otherSchemes: readonly string[];

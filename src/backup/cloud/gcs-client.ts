@@ -37,7 +37,10 @@ export class GcsClient {
     }).bucket(bucket);
   }
 
-  /** Gets the token first, so that its errors are not taken for the bucket's. The SDK caches it. */
+  /**
+   * Gets the token before the request, so that a failed login is not reported as an error of the
+   * bucket. The SDK caches the token.
+   */
   async send<T>(request: () => Promise<T>, stop?: AbortSignal): Promise<T> {
     const attempt = async (): Promise<T> => {
       await logIn('Google Cloud', loginRemedy, () => this.auth.getRequestHeaders());
@@ -47,9 +50,12 @@ export class GcsClient {
   }
 }
 
-/** Undefined leaves the search to the SDK, which reads the variables of the process itself. */
+/**
+ * Returns undefined to let the SDK search for credentials. It reads its variables from
+ * `process.env`.
+ */
 function givenClient({ endpoint, key }: GcsSettings, options: object): AuthClient | undefined {
-  // Only an emulator has no TLS, and a token must not travel without.
+  // Only an emulator has no TLS, and a token must never be sent in plaintext.
   if (endpoint?.startsWith('http:')) return new PassThroughClient(options);
   if (key === undefined) return undefined;
   const client = new JWT({ ...options, scopes });

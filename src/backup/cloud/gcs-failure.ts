@@ -25,7 +25,7 @@ const remedies: Readonly<Record<string, string>> = {
   '403 retentionPolicyNotMet':
     'backups replace and delete their marker files, so a bucket with a retention policy needs ' +
     'Object Versioning',
-  // A missing object is no error, so this is about the bucket or the server.
+  // A missing object is not reported as an error, so this 404 is about the bucket or the server.
   '404': 'check that the bucket exists, and the endpoint if you set one',
   '410': 'the upload session has ended: run the command again',
 };
@@ -38,7 +38,10 @@ function refusalOf(error: unknown): Refusal | undefined {
   return { status: response.status, code, message: `${said?.message ?? ''}` };
 }
 
-/** The SDK leaves a download's error unparsed in the message. It may be plain text or a page. */
+/**
+ * The SDK leaves the body of a failed download unparsed in the message. That body may also be plain
+ * text or an HTML page.
+ */
 function bodyOf(data: unknown): ErrorBody | undefined {
   if (typeof data !== 'string') return data as ErrorBody | undefined;
   try {

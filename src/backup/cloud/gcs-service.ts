@@ -15,8 +15,9 @@ const contentType = 'application/octet-stream';
 type Answer = { readonly status: number; readonly headers: Headers };
 
 /**
- * Objects in a bucket of Google Cloud Storage. Small ones take a resumable upload too: the SDK's
- * single request has a fixed boundary between its parts, which a key's value could contain.
+ * Objects in a bucket of Google Cloud Storage. Small objects use a resumable upload too. The SDK's
+ * single-request upload separates its parts by a fixed boundary string, which the value of an etcd
+ * key could contain.
  */
 export class GcsService implements ObjectService {
   readonly #client: GcsClient;
@@ -27,7 +28,7 @@ export class GcsService implements ObjectService {
     this.#prefix = prefix;
   }
 
-  /** A page may be empty and still have a successor. */
+  /** An empty page does not end the listing: more pages may follow. */
   async list(): Promise<readonly StoredFile[]> {
     const files: StoredFile[] = [];
     let next: GetFilesOptions | null = { prefix: this.#prefix, delimiter: '/' };
@@ -81,7 +82,7 @@ export class GcsService implements ObjectService {
     await withAttempts(upload, isSessionLost);
   }
 
-  /** The generation 0 means that the name has no live object. */
+  /** The condition on generation 0 means that no live object may have this name. */
   async begin({ name, about, writeId }: NewObject, stop?: AbortSignal): Promise<GcsUpload> {
     const metadata = { contentType, metadata: { ...about, [writeIdKey]: writeId } };
     return await this.#begin(name, { metadata, preconditionOpts: { ifGenerationMatch: 0 } }, stop);
@@ -96,7 +97,7 @@ export class GcsService implements ObjectService {
     return statusOf(error) === 412;
   }
 
-  /** Google always keeps metadata. */
+  /** Google always keeps metadata, so an object without a write id is another writer's. */
   isForeignAfter(): boolean {
     return true;
   }
@@ -116,7 +117,10 @@ export class GcsService implements ObjectService {
   }
 }
 
-/** Google asks for a new session then, which only a file that is still in memory can get. */
+/**
+ * Google then requires a new session from the first byte, which is possible only for a file that is
+ * still in memory.
+ */
 function isSessionLost(error: unknown): boolean {
   return statusOf(error) === 410;
 }
@@ -126,7 +130,10 @@ function isListing(answer: unknown): boolean {
   return (answer as { readonly data?: object } | undefined)?.data?.constructor === Object;
 }
 
-/** A missing bucket has the same status and reason. A listing or an upload reports it. */
+/**
+ * A missing bucket gives the same status and reason as a missing object. A listing or an upload
+ * reports the missing bucket.
+ */
 function unlessMissing(error: unknown): undefined {
   if (statusOf(error) !== 404) throw error;
 }

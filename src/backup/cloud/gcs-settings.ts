@@ -26,7 +26,10 @@ export const gcsFlags: readonly Flag[] = [
   { name: 'gcs-cacert', type: 'text', about: 'Extra CA certificates for verifying Google' },
 ];
 
-/** Holds the key itself, so that a container can take it from a Secret without a volume. */
+/**
+ * This variable holds the key itself, so that a container can take it from a Secret without a
+ * volume.
+ */
 const keyVariable = 'ETCD_TS_GCS_CREDENTIALS';
 
 export function readGcsSettings(
@@ -44,7 +47,7 @@ export function readGcsSettings(
   const [endpoint, other = endpoint] = [flagged, emulator].flatMap((text) =>
     text === undefined ? [] : originOf(text),
   );
-  // The SDK would send some requests to each.
+  // With two different endpoints, the SDK would send some requests to each of them.
   if (other !== endpoint) throw badArguments('give either --gcs-endpoint or STORAGE_EMULATOR_HOST');
   const keyText = firstNonBlank(environment[keyVariable]);
   return {
@@ -61,13 +64,16 @@ function originOf(text: string): string {
   throw badArguments(`the Cloud Storage endpoint takes no path: write ${origin}`);
 }
 
-/** Other kinds of credentials name files, programs and URLs, which a Secret should not choose. */
+/**
+ * Accepts only a service account's key. Other kinds of credentials name files, programs and URLs,
+ * and the author of a Secret must not be able to choose those.
+ */
 function keyOf(text: string): ServiceAccountKey {
   let key: Partial<ServiceAccountKey> | undefined;
   try {
     key = JSON.parse(text) as typeof key;
   } catch {
-    // The parser's message would quote the key.
+    // The error is dropped, because the parser's message would quote the key.
   }
   if (key?.type === 'service_account' && key.client_email && key.private_key) {
     return key as ServiceAccountKey;

@@ -8,8 +8,9 @@ const quantumBytes = 256 * 1024;
 const incomplete = 308;
 
 /**
- * Sends chunks to the session of a resumable upload. The SDK's own stream takes no signal, and
- * deletes the object if a checksum differs; here Google checks it before the object appears.
+ * Sends chunks to the session of a resumable upload. The SDK's own stream is not used, because it
+ * takes no abort signal, and deletes the finished object if its checksum differs. Here Google
+ * verifies the checksum before the object appears.
  */
 export class GcsUpload implements Upload {
   readonly #client: GcsClient;
@@ -40,15 +41,15 @@ export class GcsUpload implements Upload {
     await this.#sendChunk(tail, checksum.toString('base64'), stop);
   }
 
-  /** Google answers 499. A session that is left expires after a week. */
+  /** Google confirms the abort with status 499. An abandoned session expires after a week. */
   async abort(): Promise<void> {
     const validateStatus = (): boolean => true;
     await this.#client.auth.request({ url: this.#session, method: 'DELETE', validateStatus });
   }
 
   /**
-   * The last chunk has the object's `checksum`. Google may keep only the beginning of a chunk, and
-   * ignores bytes that it has already, so a request can be repeated as it is.
+   * The last chunk carries the object's `checksum`. Google may keep only the beginning of a chunk.
+   * It ignores bytes that it already has, so a request can safely be repeated.
    */
   async #sendChunk(chunk: Uint8Array, checksum: string | undefined, stop?: AbortSignal) {
     const end = this.#sentBytes + chunk.length;
@@ -63,7 +64,8 @@ export class GcsUpload implements Upload {
           ...(checksum !== undefined && { 'x-goog-hash': `crc32c=${checksum}` }),
         },
         validateStatus: (status: number) => status < 300 || status === incomplete,
-        // The redactor would take seconds to search each byte, and no error's request is shown.
+        // The redactor would take seconds to search the whole body for secrets, and we never show
+        // an error's request.
         errorRedactor: false,
         ...(stop && { signal: stop }),
       } as const;

@@ -1,4 +1,7 @@
-/** The requests that each cloud implements for the object store. Each one handles its own retries. */
+/**
+ * The requests that the object store needs from each cloud. Each implementation handles its own
+ * retries.
+ */
 import type { StoredFile } from '../destination/store.ts';
 
 export type CloudLocation = {
@@ -12,7 +15,10 @@ export type CloudLocation = {
 export type NewObject = {
   readonly name: string;
   readonly about: Readonly<Record<string, string>>;
-  /** Metadata by which a write knows its own object. An ETag says only what is in it, if that. */
+  /**
+   * A random id in the metadata, by which a write recognizes its own object. An ETag would at best
+   * identify the content.
+   */
   readonly writeId: string;
 };
 
@@ -21,14 +27,14 @@ export type Head = { readonly writeId: string | undefined };
 export type Download = {
   /** Changes when the object is replaced. */
   readonly version: string | undefined;
-  /** The offset at which the body begins; a server may ignore the one that was asked for. */
+  /** The offset at which the body begins. A server may ignore the offset that was requested. */
   readonly from: number;
   /** The length of the body. */
   readonly bytes: number | undefined;
   readonly body: AsyncIterable<Uint8Array>;
 };
 
-/** An upload in parts, which shows no object before it is complete. */
+/** An upload in parts. The object is not visible until the upload is complete. */
 export interface Upload {
   /** Parts come one at a time and in order. All but the last are a whole number of MiB. */
   send(part: Uint8Array, stop: AbortSignal): Promise<void>;
@@ -57,7 +63,10 @@ export interface ObjectService {
   removeUnfinished?(beginning: string): Promise<void>;
   /** Whether the error says that the name is taken. */
   isTaken(error: unknown): boolean;
-  /** Whether an object without a write id is surely not the failed write's own. */
+  /**
+   * After a write has failed with this error: whether an object without a write id certainly
+   * belongs to another writer.
+   */
   isForeignAfter(error: unknown): boolean;
   /** The cause and the remedy of the service's own errors; undefined for others. */
   explain(error: unknown): string | undefined;

@@ -25,7 +25,7 @@ export class ObjectStore implements Store {
 
   async list(): Promise<readonly StoredFile[]> {
     const files = await this.#named('', this.#service.list());
-    // A console marks a folder with an object of the prefix's own name.
+    // A web console marks a folder with an object that has the name of the prefix itself.
     return files.filter(({ name }) => name !== '');
   }
 
@@ -53,7 +53,8 @@ export class ObjectStore implements Store {
 
   async write(name: string, chunks: AsyncIterable<Uint8Array>, how: Write): Promise<void> {
     const { bytes, about, stop } = how;
-    // This saves an upload, and some servers ignore its condition.
+    // Checking first saves a needless upload. Also, some servers ignore the condition that prevents
+    // overwriting.
     const there = await this.#named(name, this.#service.head(name, stop));
     if (there !== undefined) throw new FileExists(this.location + name);
     const object = { name, about, writeId: randomUUID() };
@@ -139,7 +140,7 @@ export class ObjectStore implements Store {
     try {
       await parts.upload.complete();
     } catch (error) {
-      await parts.abort(); // This comes first, so that no object appears after the look.
+      await parts.abort(); // Abort first, so that no object appears after the check below.
       if (!(await this.#isOwn({ object, sha256, error }))) return false;
     }
     await parts.upload.tidy?.();
@@ -147,8 +148,9 @@ export class ObjectStore implements Store {
   }
 
   /**
-   * Finds out whose object has the name after a write failed: an attempt may have succeeded and its
-   * answer been lost. Throws the write's error if there is no object, or no way to know.
+   * After a failed write, finds out whether the object with this name is ours, because an attempt
+   * may have succeeded although its answer was lost. Throws the write's error if there is no
+   * object, or if the check fails too.
    */
   async #isOwn({ object, sha256, error }: FailedWrite, stop?: AbortSignal): Promise<boolean> {
     const failure = this.#failure(object.name, error);

@@ -35,7 +35,7 @@ export class PartSender {
 
   /** If the abort fails, a later save or the service removes the parts. */
   async abort(): Promise<void> {
-    // A part that the server finishes after the abort would stay, so it may end first.
+    // A part that the server finishes after the abort would stay stored, so wait a while for it.
     const late = systemClock.after(lastPartMs, this.#failed.signal);
     await Promise.race([this.#onItsWay, late]).catch(() => {});
     this.#failed.abort();
@@ -58,7 +58,7 @@ export async function* inParts(
       at += taken.length;
       if (filled < partBytes) continue;
       yield part;
-      part = Buffer.allocUnsafe(partBytes); // The previous call is still in flight.
+      part = Buffer.allocUnsafe(partBytes); // The previous part is still being sent.
       filled = 0;
     }
   }

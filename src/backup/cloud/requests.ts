@@ -1,6 +1,7 @@
 /**
- * Retries and errors of requests to a cloud. The SDKs of Azure and Google make one attempt: their
- * own rules differ by operation, and miss answers that the services call temporary.
+ * Retries and errors of requests to a cloud. The SDKs of Azure and Google are set to make only one
+ * attempt, because their own retry rules differ by operation, and miss some answers that the
+ * services document as temporary.
  */
 import { randomInt } from 'node:crypto';
 import { systemClock } from '../../base/clock.ts';
@@ -9,11 +10,14 @@ export const attemptsMax = 5;
 /** A service that throttles needs time to scale up. These attempts pause for up to a minute. */
 const throttledAttemptsMax = 8;
 const retryAfterMsMax = 60_000;
-/** Doubles with each attempt. Google allows one write a second to one name. */
+/** The pause doubles with each attempt. Google allows only one write a second to the same name. */
 const firstPauseMs = 250;
 /** Neither SDK limits how long it looks for credentials. */
 const loginMs = 60_000;
-/** Azure's SDK gives a reason for each of its sources, those of a pod first. */
+/**
+ * Azure's SDK lists a reason for each source of credentials. The sources that a pod uses come
+ * first, so the text can be cut.
+ */
 const reasonCharsMax = 800;
 
 /** A service's error response. */
@@ -31,7 +35,10 @@ type Answered = {
 export const wrongServerHint =
   'the endpoint may be another kind of server: check its host, port and path';
 
-/** A console or a portal answers every request with a page, which must not mean "no backups". */
+/**
+ * A web console or a portal answers every request with a page and status 200. That must not be read
+ * as "there are no backups".
+ */
 export function notAListing(): Error {
   return new Error(`the server answers 200, but not with a listing (${wrongServerHint})`);
 }
@@ -41,11 +48,12 @@ export class LoginFailure extends Error {
   override readonly name = 'LoginFailure';
 }
 
-/** Whether another attempt may succeed. Without a status, no answer has come. */
+/** Whether another attempt may succeed. `status` is undefined if no answer has come. */
 export function isTemporary(error: unknown, status: number | undefined): boolean {
   if (status !== undefined) return [408, 429, 500, 502, 503, 504].includes(status);
   const { code } = error as NodeJS.ErrnoException;
-  // The system's codes, and Azure's for an answer that breaks off. A bad certificate has neither.
+  // These are the system's error codes, and Azure's codes for an answer that breaks off. A bad
+  // certificate has none of them, and is not retried.
   return /^(?:E[A-Z]+|EAI_AGAIN|ERR_STREAM_PREMATURE_CLOSE|PARSE_ERROR|REQUEST_SEND_ERROR)$/.test(
     `${code}`,
   );
@@ -84,7 +92,7 @@ export async function logIn<T>(cloud: string, remedy: string, ask: () => Promise
   });
 }
 
-/** Stops waiting for a call that may take no signal. */
+/** Stops waiting for `call` when `stop` aborts, even if the call itself takes no signal. */
 function until<T>(stop: AbortSignal | undefined, call: () => Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     stop?.throwIfAborted();
@@ -96,7 +104,10 @@ function until<T>(stop: AbortSignal | undefined, call: () => Promise<T>): Promis
   });
 }
 
-/** A storage service gives an error code with these statuses. Other servers do not. */
+/**
+ * A storage service sends an error code with these statuses. Without a code, the endpoint is
+ * probably another kind of server.
+ */
 export function endpointRemedy(status: number, code: string): string | undefined {
   if (code !== '' || ![400, 404, 405].includes(status)) return undefined;
   return wrongServerHint;
@@ -114,7 +125,7 @@ export function errorText(error: unknown): string {
   return oneLine(words ?? 'the server cannot be reached');
 }
 
-/** A URL loses its query, because a SAS token or an upload's id there grants access. */
+/** The query of each URL is removed, because a SAS token or an upload's id in it grants access. */
 function oneLine(text: string): string {
   return text
     .replace(/(https?:\/\/[^\s?]*)\?\S*/g, '$1')

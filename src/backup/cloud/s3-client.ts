@@ -22,11 +22,12 @@ export function s3Client(settings: S3Settings, environment: Environment): S3Clie
       responseChecksumValidation: 'WHEN_REQUIRED',
     }),
     forcePathStyle: isPathStyle,
-    // The body is sent without waiting anyway, and some proxies refuse the header.
+    // Omit `Expect: 100-continue`. The body is sent without waiting anyway, and some proxies refuse
+    // the header.
     expectContinueHeader: false,
     requestHandler: new S3Transport(trustOf(settings), environment),
   });
-  // This runs within each of the SDK's attempts, and `$retryable` asks for another.
+  // This runs within each of the SDK's attempts. Setting `$retryable` makes the SDK try again.
   client.middlewareStack.add(
     (next, { commandName }) =>
       async (request) => {
@@ -45,15 +46,19 @@ export function s3Client(settings: S3Settings, environment: Environment): S3Clie
   return client;
 }
 
-/** A file replaces the public CAs, as in Amazon's own tools. A Secret's `ca.crt` adds to them. */
+/**
+ * A CA file replaces the public CAs, as in Amazon's own tools. A Secret's `ca.crt` is trusted in
+ * addition to them.
+ */
 function trustOf(settings: S3Settings): string | undefined {
   const ca = readCaCertificates('S3', settings);
   return ca && settings.caFile === undefined ? withDefaultCas(ca).join('\n') : ca;
 }
 
 /**
- * AWS refuses the encryption headers on the later requests of an upload. MinIO holds those requests
- * to a policy that demands the headers, so they are added once a request has been denied.
+ * AWS refuses the encryption headers on the later requests of a multipart upload. MinIO denies
+ * those same requests if a policy demands the headers. So the headers are added only after a
+ * request has been denied.
  */
 function repeatEncryption(client: S3Client, encryption: S3Settings['encryption']): void {
   const { ServerSideEncryption: kind, SSEKMSKeyId: keyId } = encryption;

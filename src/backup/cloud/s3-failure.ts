@@ -3,7 +3,7 @@ import { S3ServiceException } from '@aws-sdk/client-s3';
 import { endpointRemedy, wrongServerHint } from './requests.ts';
 
 export function explain(error: unknown): string | undefined {
-  // The SDK's error has no code. If its words change, only the remedy is lost.
+  // This error of the SDK has no code. If its wording changes, only the remedy is lost.
   if ((error as Error).message === 'Region is missing')
     return 'no region is set (give --s3-region or AWS_REGION; in a manifest, s3.region)';
   const status = statusOf(error);
@@ -13,7 +13,7 @@ export function explain(error: unknown): string | undefined {
     if (status === 200) return `the S3 server's answer cannot be parsed (${wrongServerHint})`;
     return remedy && `the S3 server answers ${status} (${remedy})`;
   }
-  // An answer without a body has no code, and the SDK makes one up.
+  // An answer without a body has no error code, and the SDK invents a name for it.
   const said = [error.name, error.message].filter((one) => !/^(Unknown(Error)?|\d*)$/.test(one));
   const region = error.$response?.headers['x-amz-bucket-region'];
   const isElsewhere = region !== undefined && [301, 400].includes(status);
@@ -27,7 +27,7 @@ export function explain(error: unknown): string | undefined {
 export function isRetryable(error: unknown): boolean {
   const concurrent = ['ConditionalRequestConflict', 'OperationAborted'];
   const damagedInTransit = ['BadDigest', 'IncompleteBody', 'XAmzContentSHA256Mismatch'];
-  // An error with the status 200 is an answer that cannot be parsed.
+  // An error with the status 200 means that the answer could not be parsed.
   return [200, 408].includes(statusOf(error)) || hasCode(error, ...concurrent, ...damagedInTransit);
 }
 

@@ -101,7 +101,10 @@ export class S3Service implements ObjectService {
     return statusOf(error) === 412;
   }
 
-  /** A compatible server may keep no metadata. */
+  /**
+   * A compatible server may keep no metadata, so the object is certainly another writer's only if
+   * our write was refused.
+   */
   isForeignAfter(error: unknown): boolean {
     return wasRefused(error);
   }
@@ -110,7 +113,10 @@ export class S3Service implements ObjectService {
     return explain(error);
   }
 
-  /** An account that may list only a prefix gets 403 for a missing key; a listing then decides. */
+  /**
+   * An account that may list only a prefix gets 403 instead of 404 for a missing key. A listing
+   * then shows whether the key exists.
+   */
   async #unlessMissing<T>(name: string, ask: () => Promise<T>, sending: Sending = {}) {
     for (let isListed = false; ; isListed = true) {
       try {

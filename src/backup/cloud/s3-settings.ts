@@ -11,7 +11,10 @@ export type S3Settings = CaSettings & {
   readonly isPathStyle: boolean;
   /** Whether uploads carry the SDK's CRC32 instead of Content-MD5. */
   readonly sendsSdkChecksums: boolean;
-  /** The fields of a request that creates an object; none leaves it to the bucket. */
+  /**
+   * The encryption fields of a request that creates an object. If there are none, the bucket's own
+   * setting applies.
+   */
   readonly encryption: {
     readonly ServerSideEncryption?: (typeof encryptions)[number];
     readonly SSEKMSKeyId?: string;

@@ -25,7 +25,10 @@ export class S3Transport {
     this.#handler = new NodeHttpHandler({ ...timeouts, httpsAgent });
   }
 
-  /** The agent tunnels TLS. Without TLS, the proxy takes the request itself. */
+  /**
+   * For TLS, the agent opens a tunnel through the proxy. Without TLS, the request itself is sent to
+   * the proxy.
+   */
   readonly handle: Handle = async (request, options) => {
     const scheme = request.protocol === 'https:' ? 'https' : 'http';
     const host = request.hostname.replace(/^\[(.*)\]$/, '$1');
@@ -42,7 +45,7 @@ export class S3Transport {
     });
   };
 
-  /** The proxy may answer in the server's stead. */
+  /** The answer may come from the proxy instead of the S3 server. */
   async #forward(proxy: Proxy, ...[request, options]: Parameters<Handle>): ReturnType<Handle> {
     const path = `http://${request.headers['host']}${request.path}`;
     const headers = { ...request.headers, ...proxy.headers };
@@ -52,7 +55,7 @@ export class S3Transport {
     if (!mayBeProxyError || 'x-amz-request-id' in response.headers) return { response };
     (response.body as Readable).destroy();
     const error = new Error(`the proxy ${hostPortText(proxy)} answers ${response.statusCode}`);
-    // With the status, the SDK and the store treat it as they would the server's own answer.
+    // The status makes the SDK and the store treat this error like the server's own answer.
     throw Object.assign(error, { $metadata: { httpStatusCode: response.statusCode } });
   }
 }

@@ -53,7 +53,8 @@ export class Uploader {
     } catch (first) {
       if (!mayRefuseChecksum(first)) throw first;
       const answer = await send({}).catch((second: unknown) => {
-        // The checksum was not the cause, and its absence may hide the one that was.
+        // The checksum was not the cause. Report the first error, because the second may be only
+        // about the missing checksum.
         throw mayRefuseChecksum(second) && !isUnsupportedHeader(second) ? first : second;
       });
       this.#sendsMd5 = false;
@@ -63,7 +64,8 @@ export class Uploader {
 
   /**
    * Aborts unfinished uploads whose key begins with `Key`. AWS cannot limit the right to list them
-   * to a prefix, so an account may lack it: the bucket's lifecycle rule must then remove them.
+   * to a prefix, so an account may lack that right. The bucket's lifecycle rule must then remove
+   * them.
    */
   async abortAll({ Bucket, Key: Prefix }: S3Object, matchesKey = (_key: string) => true) {
     const unlessHopeless = (error: unknown): undefined => {
@@ -122,7 +124,9 @@ export async function beginUpload(
     async abort() {
       await client.send(new AbortMultipartUploadCommand(upload));
     },
-    // An attempt to begin may have left an upload whose id never arrived. None can succeed now.
+    // If the request to begin was retried, an earlier attempt may have left an upload whose id
+    // never arrived. Now that the object exists, no other upload of it can succeed, so all are
+    // aborted.
     async tidy() {
       if ($metadata.attempts === 1) return;
       await uploader.abortAll(upload, (key) => key === upload.Key).catch(() => {});

@@ -1,23 +1,30 @@
 /**
- * Some logins of Azure's and Google's SDKs make their own connections, and take no agent. They obey
- * only the settings of the process, which serves one destination.
+ * Some logins of Azure's and Google's SDKs open their own connections and take no agent. So the CAs
+ * and the proxy are set for the whole process, which uses only one destination.
  */
 import * as tls from 'node:tls';
 
 export function prepareSdkLogins(ca: string | undefined): void {
-  // Node.js before 22.19 cannot change its CAs. NODE_EXTRA_CA_CERTS does it there.
+  // Node.js before 22.19 cannot change its CAs at run time. There, users must set
+  // NODE_EXTRA_CA_CERTS.
   if (ca !== undefined && 'setDefaultCACertificates' in tls)
     tls.setDefaultCACertificates(withDefaultCas(ca));
   for (const name of ['HTTPS_PROXY', 'ALL_PROXY', 'HTTP_PROXY']) normalizeProxy(name);
 }
 
-/** Includes those of NODE_EXTRA_CA_CERTS, if this Node.js lists them. */
+/**
+ * Adds `ca` to the default CAs, which include those of NODE_EXTRA_CA_CERTS if this Node.js can list
+ * them.
+ */
 export function withDefaultCas(ca: string): string[] {
   const { getCACertificates } = tls as Partial<typeof tls>;
   return [...(getCACertificates?.() ?? tls.rootCertificates), ca];
 }
 
-/** As in Go, `HOST:PORT` is a proxy too, and nonsense is none. The SDKs throw on both. */
+/**
+ * As in Go, a bare `HOST:PORT` is accepted as a proxy, and an invalid value is ignored. The SDKs
+ * would throw on both.
+ */
 function normalizeProxy(name: string): void {
   const text = process.env[name] || process.env[name.toLowerCase()];
   if (!text) return;

@@ -16,7 +16,10 @@ export function textFlag(flags: FlagValues, name: string): string | undefined {
   return text || undefined;
 }
 
-/** The first text that is not blank. A Secret made from a file ends with a newline. */
+/**
+ * Returns the first text that is not blank, trimmed, because a Secret that was made from a file
+ * ends with a newline.
+ */
 export function firstNonBlank(...texts: readonly (string | undefined)[]): string | undefined {
   return texts.map((text) => text?.trim()).find(Boolean);
 }

@@ -26,7 +26,7 @@ import { decodeLines, fetchLines } from './lines-file.ts';
 const format = 'etcd-ts users 1';
 const permissionTypes = ['read', 'write', 'readwrite'];
 
-/** `at` is when the stream read it. */
+/** `at` is the time at which the stream read the users and roles. */
 export type AccessRecord = AccessState & { readonly at: string };
 
 /** Equal records give equal lines. */

@@ -3,23 +3,32 @@ import { compareVersions } from '../../etcd/db/restore/access-state.ts';
 import { type AccessFile, accessFilesIn, byVersion } from '../destination/access-names.ts';
 import type { Series } from '../destination/series.ts';
 
-/** A restore point. Without a time it is the last moment at which the cluster had the revision. */
+/**
+ * A restore point. Without a time, it means the last moment at which the cluster was at this
+ * revision.
+ */
 export type AccessPoint = { readonly revision: number; readonly atMs?: number };
 
 export type ChosenAccess = {
   readonly series: Series;
   readonly file: AccessFile;
-  /** The series shows that the next change came after the point, so a later snapshot is too late. */
+  /**
+   * Set if the series shows that the next change of users came after the point. A later snapshot
+   * would then have users that are too new.
+   */
   readonly isExact: boolean;
 };
 
-/** The record that the metadata names, if the listing lacks it. */
+/** Returns the record that the series' metadata names, if the listing lacks it. */
 function unlistedAccessIn({ metadata, access }: Series): readonly AccessFile[] {
   const name = metadata.access?.file ?? '';
   return access.some((one) => one.name === name) ? [] : accessFilesIn([{ name }]);
 }
 
-/** Describes the records that are lost. Pruning removes only those at the beginning. */
+/**
+ * Describes the records that are lost. Pruning removes records only from the beginning, so any
+ * other gap is a loss.
+ */
 export function lostAccessIn(series: Series): readonly string[] {
   const gaps = series.access.flatMap(({ name, number }, at, all) => {
     return number > (all[at - 1]?.number ?? Infinity) + 1 ? [`the record before ${name}`] : [];
@@ -28,8 +37,9 @@ export function lostAccessIn(series: Series): readonly string[] {
 }
 
 /**
- * The record of a history that belongs to the point, or its newest one. A change that may have come
- * before the point's revision was written counts, so no key gets older rules than it had.
+ * Returns the record of users and roles that belongs to the point, or the history's newest record
+ * if there is no point. A change of users that may have come before the point's revision is
+ * included, so that no key is restored with older permissions than it had.
  */
 export function accessAt(
   all: readonly Series[],
@@ -49,13 +59,15 @@ function accessInSeries(series: Series, point: AccessPoint | undefined): ChosenA
   const numbers = new Set(files.map(({ number }) => number));
   const from = reached?.number ?? 0;
   const between = [...numbers].filter((number) => number > from && number < next.number);
-  // A record that is lost may have belonged to the point, and the next one has its deletions too.
+  // A lost record may have belonged to the point. Take the next record, which also includes
+  // whatever the lost one deleted.
   const hasGap = between.length < next.number - from - 1;
   if (hasGap && series.metadata.firstRevision <= (point?.revision ?? Infinity)) {
     return { series, file: next, isExact: false };
   }
   if (reached === undefined) return undefined;
-  // Passwords from a snapshot are stored later than the rights that they belong to.
+  // Take the last file of this version, because passwords from a snapshot are stored later than the
+  // permissions that they belong to.
   const file = files.findLast((one) => compareVersions(one, reached) === 0) ?? reached;
   return { series, file, isExact: true };
 }
@@ -66,8 +78,8 @@ function isReached({ first, last, fromMs }: AccessFile, { revision, atMs }: Acce
 }
 
 /**
- * The names of the records that no restore from `revision` on reads. The one in effect there stays,
- * and so does the last one with passwords before it.
+ * Returns the names of the records that are not needed to restore `revision` or a later revision.
+ * The record in effect at `revision` is kept, and so is the last record with passwords before it.
  */
 export function prunableAccess(files: readonly AccessFile[], revision: number): readonly string[] {
   const earlier = files.filter(({ last }) => last < revision).toSorted(byVersion);

@@ -12,7 +12,7 @@ import { fieldsOf } from './key-line.ts';
 /** The lines are mostly text, so higher levels gain little. */
 const gzipOptions = { level: 3 };
 
-/** A file that exists is left as it is, so a write whose answer was lost can be repeated. */
+/** An existing file is left as it is, so a write whose answer was lost can be repeated. */
 export async function writeLines(
   { store, encryption }: Pick<Work, 'store' | 'encryption'>,
   name: string,
@@ -30,7 +30,7 @@ export async function writeLines(
   });
 }
 
-/** Yields the file in the default format, whichever way it is stored. */
+/** Yields the file compressed with gzip, even if it is stored encrypted. */
 export async function* fetchLines(
   { store, encryption }: Pick<Work, 'store' | 'encryption'>,
   { name, recipients }: { readonly name: string; readonly recipients: readonly string[] },

@@ -37,7 +37,9 @@ export const fromFlags: readonly Flag[] = [
 
 export type BackupPoint = { readonly store: Store; readonly wanted: Wanted };
 
-/** Undefined without `--from`. Then it refuses every selector but `ownFlag`. */
+/**
+ * Returns undefined without `--from`. In that case every selector flag except `ownFlag` is refused.
+ */
 export async function backupPointOf(call: Call, ownFlag = ''): Promise<BackupPoint | undefined> {
   const { flags } = call;
   if (!flags.isGiven('from')) {
@@ -50,7 +52,8 @@ export async function backupPointOf(call: Call, ownFlag = ''): Promise<BackupPoi
   if (given !== undefined && name !== undefined) {
     throw badArguments('--from names a backup already: leave out --backup');
   }
-  // No user is exported. The stream's records would name other tenants' users in warnings.
+  // Take the users from the snapshot, although none is exported. The stream's records of users
+  // would put other tenants' user names into warnings.
   return { store, wanted: wantedOf(flags, given ?? name, 'snapshot') };
 }
 
@@ -61,14 +64,14 @@ export type BackupPages = {
   readonly recipients: readonly string[];
 };
 
-/** All damage is found before this returns, so the pages never come from two attempts. */
+/** Any damage is found before this returns, so the pages never mix keys from two backups. */
 export async function backupPages(
   work: Work,
   wanted: Wanted,
   prefix: Uint8Array,
   neighbours?: Neighbours,
 ): Promise<BackupPages> {
-  // A restore's remarks are about its data directory and its users.
+  // The restore is silenced, because its remarks are about a data directory and about users.
   const { choice, plan, made } = await restoreWanted(
     { ...work, say: () => {}, choiceText: (flags) => flags },
     await readCatalog(work.store),
@@ -83,12 +86,15 @@ export async function backupPages(
   const named = `${work.store.location}${snapshotFile(backup)}, saved at ${backup.metadata.savedAt}`;
   work.say(`read ${named}${toRevision ? `, with the changes to revision ${toRevision}` : ''}`);
   const header = { clusterId: choice.history.clusterId, revision: made.revision, prefix };
-  // The newest file has the keys that are in use.
+  // The newest encrypted file names the public keys that are in use now.
   const newest = [backup.metadata, ...files].findLast((one) => one.recipients?.length);
   return { pages: spooledPages(made, header), recipients: newest?.recipients ?? [] };
 }
 
-/** The live keys' records in the order of their revisions. The open file outlasts its name. */
+/**
+ * The records of the live keys, in the order of their revisions. The file stays readable through
+ * its handle after it is deleted.
+ */
 type Spool = {
   readonly file: FileHandle;
   /** Where each key's record is, by the key in Latin-1. */
@@ -135,7 +141,7 @@ async function spool(work: Work, prefix: Uint8Array, fetched: Fetched): Promise<
   });
 }
 
-/** In the order of the keys, as a cluster lists them. */
+/** Yields the pages in the order of the keys, as a cluster lists them. */
 async function* spooledPages(
   { file, places, ttls }: Spool,
   header: KeyPage['header'],

@@ -17,7 +17,10 @@ export type Prefixes = {
 export class ChosenKeys {
   /** The prefix in the cluster. */
   readonly to: Uint8Array;
-  /** It has seen the chosen keys. A caller that deletes shows it those of the cluster too. */
+  /**
+   * Checks for keys of neighbouring prefixes under the target prefix. It sees the chosen keys here.
+   * A caller that deletes keys must also show it the keys of the cluster.
+   */
   readonly neighboursInCluster: Neighbours;
   readonly #neighboursInFile: Neighbours;
   readonly #from: Uint8Array;
@@ -68,7 +71,10 @@ export class ChosenKeys {
     return `left out ${which}, such as ${this.#firstLeftOut}`;
   }
 
-  /** After a pass: whether a key's absence from the file shows that it should not exist. */
+  /**
+   * Whether the file covers the prefix, so that a key that the file lacks should not exist. Valid
+   * only after a pass over the file.
+   */
   get coversPrefix(): boolean {
     return this.#whyNotCovered() === undefined;
   }
@@ -86,11 +92,11 @@ export class ChosenKeys {
   }
 
   #whyNotCovered(): string | undefined {
-    // An empty --to-prefix is the whole cluster, and often a variable that was not set.
+    // An empty --to-prefix means the whole cluster, and is often a variable that was not set.
     const isWidened = this.to.length === 0 && this.#from.length > 0;
     if (!this.isCovered) return `the file covers only ${quoted(this.#exported)}`;
     if (isWidened) return `the file's keys come only from ${quoted(this.#from)}`;
-    // Without its last slash, a prefix also takes in the neighbours whose names begin alike.
+    // Without its last slash, a prefix also matches its neighbours: `/a` matches `/ab/`.
     if (this.#from.at(-1) === slash && this.to.at(-1) !== slash) {
       return `${quoted(this.#from)} ends with a slash and the new prefix does not`;
     }

@@ -29,7 +29,8 @@ export async function exportOutput(
   stop: AbortSignal,
 ): Promise<ExportOutput> {
   if (typeof path !== 'string') {
-    // The size is unknown. The smallest parts hold 80 GB, and nothing is overwritten.
+    // The size is unknown, so the smallest part size is used, which allows up to 80 GB. An existing
+    // object is never overwritten.
     const how = { bytes: 0, about: {}, stop };
     return { isTerminal: false, write: (chunks) => path.store.write(path.name, chunks, how) };
   }
@@ -49,7 +50,8 @@ export async function exportOutput(
     };
     return { isTerminal: process.stdout.isTTY, write };
   }
-  // The shell has opened the file behind such a name, perhaps to append to it.
+  // A name such as /dev/fd/3 is a file that the shell has opened, perhaps for appending. It must
+  // not be replaced.
   const isDescriptor = /^\/(dev|proc\/\w+)\/(fd\/\d+|stderr)$/.test(path);
   if (found.isFile() && !isDescriptor) return replaced(await realpath(path));
   if (found.isBlockDevice() || found.isSocket()) {
@@ -63,11 +65,14 @@ export async function exportOutput(
   };
 }
 
-/** Throws if an export without a key would replace an encrypted file, or lie beside encrypted backups. */
+/**
+ * Throws if an unencrypted export would replace an encrypted file, or be stored beside encrypted
+ * backups.
+ */
 export async function refuseEncryptedPlace(path: string | CloudFile): Promise<void> {
   if (path === '-') return;
   const isLocal = typeof path === 'string';
-  // An export needs no right to read its place.
+  // Read errors are ignored, because an export does not need the right to read its destination.
   if (isLocal && (await isEncrypted(path).catch(() => false))) {
     throw new KeyMissing(`${path} is encrypted`);
   }
@@ -77,7 +82,7 @@ export async function refuseEncryptedPlace(path: string | CloudFile): Promise<vo
   }
 }
 
-/** For an export without a key. */
+/** Refuses a name that ends in `.age`. Call this only for an unencrypted export. */
 export function refusePlainAge(name: string): void {
   if (!name.endsWith('.age')) return;
   throw badArguments(`${name} would not be encrypted: give --encrypt-to or --recipients-file`);
@@ -87,7 +92,10 @@ function replaced(path: string): ExportOutput {
   return { isTerminal: false, write: (chunks) => writeChunks(nodeDisk, path, chunks) };
 }
 
-/** Waits for a reader, as a shell does, but in no system call: that would outlast a signal. */
+/**
+ * Waits for a reader of the pipe, as a shell does. It polls, because a signal would not interrupt a
+ * blocking `open`.
+ */
 async function openPipe(path: string, stop: AbortSignal): Promise<Writable> {
   for (;;) {
     try {

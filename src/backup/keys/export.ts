@@ -48,7 +48,8 @@ async function runExport(call: Call): Promise<void> {
   const { flags, session } = call;
   const point = await backupPointOf(call);
   const path = await pathArgument(call, 'output', point !== undefined);
-  // It is often a variable that was not set, and would hand one tenant the keys of all.
+  // An empty prefix is often a variable that was not set, and would give one tenant the keys of all
+  // tenants.
   if (flags.isGiven('prefix') && flags.text('prefix') === '')
     throw badArguments('--prefix is empty: leave it out to export all keys');
   if (flags.number('rev') < 0) throw badArguments('--rev cannot be negative');
@@ -65,7 +66,8 @@ async function runExport(call: Call): Promise<void> {
     }
     if (mayLackKey(call, encryption)) await refuseEncryptedPlace(path);
     const prefix = bytesOf(flags.text('prefix'));
-    // Standard output cannot take a key back, so neighbours are looked for before the first one.
+    // What was written to standard output cannot be taken back, so look for keys of neighbouring
+    // prefixes before the first key is written.
     const neighbours = new Neighbours(prefix, flags.isOn(neighboursFlag.name));
     let pages: AsyncIterable<KeyPage>;
     if (point === undefined) {

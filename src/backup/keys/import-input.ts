@@ -1,4 +1,7 @@
-/** What an import reads, more than once: a file, or a pipe or an object through a copy. */
+/**
+ * The input of an import, which is read more than once. A pipe or a cloud object is therefore
+ * copied first.
+ */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { constants, openSync } from 'node:fs';
 import { type FileHandle, open, stat, unlink } from 'node:fs/promises';
@@ -19,14 +22,14 @@ export type ImportInput = {
 
 const chunkBytes = 512 * 1024;
 
-/** The first bytes of what needs another program first, as Latin-1. */
+/** The first bytes, as Latin-1, of formats that another program must unpack first. */
 const packed = [
   ['\x1f\x8b', 'compressed with gzip', 'gzip -d'],
   ['\x28\xb5\x2f\xfd', 'compressed with zstd', 'zstd -d'],
   ['-----BEGIN AGE ENCRYPTED', "in age's ASCII armor", 'age -d -i KEYS | zstd -df'],
 ] as const;
 
-/** An encrypted file is known by its content, and is decrypted anew by each `read`. */
+/** An encrypted file is recognized by its content. Each `read` decrypts it again. */
 export async function importInput(
   path: string | CloudFile,
   encryption: Encryption,
@@ -54,7 +57,7 @@ async function openPath(path: string | CloudFile, stop: AbortSignal): Promise<Im
   if (path === '-' || path === '/dev/stdin') return await copyOf(process.stdin, stop);
   const found = await stat(path);
   if (found.isFIFO()) {
-    // A system call that waits for a writer would outlast a signal.
+    // Open without blocking, because a signal would not interrupt the wait for a writer.
     const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
     return await copyOf(new Socket({ fd, writable: false }), stop);
   }
@@ -84,7 +87,10 @@ export function privateCopy(
   return copyOf(Readable.from(chunks, { objectMode: false }), stop);
 }
 
-/** The copy has no name and a key that only this process knows, so a kill leaves no plain text. */
+/**
+ * The copy is unlinked at once, and encrypted with a key that only this process knows, so a killed
+ * process leaves no plaintext behind.
+ */
 async function copyOf(input: Readable, stop: AbortSignal): Promise<ImportInput> {
   const path = join(tmpdir(), `etcd-ts-import-${randomBytes(8).toString('hex')}`);
   const secret = ['aes-256-ctr', randomBytes(32), randomBytes(16)] as const;

@@ -122,7 +122,7 @@ async function importFrom(
     );
   }
   await imported.write(chosen.of(keys('importing')), flags.isOn('overwrite'));
-  // Another client may have written keys since they were counted.
+  // Delete even if the count was 0, because another client may have written keys since.
   const deletes = flags.isOn('delete-others') && chosen.coversPrefix;
   const deleted = deletes ? await imported.deleteOthers(chosen.to) : 0;
   progress.hide();

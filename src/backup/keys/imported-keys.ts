@@ -14,7 +14,7 @@ export type Comparison = {
   created: number;
   changed: number;
   same: number;
-  /** Of the keys that are written, those that get a new lease. */
+  /** How many of the written keys get a new lease. */
   leased: number;
   /** Keys that need a new lease, whose TTL is not known. */
   leftOut: number;
@@ -25,13 +25,16 @@ export type Comparison = {
 type Found = {
   readonly wanted: KeyToImport;
   readonly current: KeyValue | undefined;
-  /** Undefined if the file's key has no lease, or the cluster's has one that it can keep. */
+  /**
+   * Undefined if the key in the file has no lease, or if the key in the cluster already has a lease
+   * to keep.
+   */
   readonly newLease: ExportedLease | undefined;
 };
 
 type ImportSettings = {
   readonly operationsMax: number;
-  /** For leases whose TTL the file lacks; with 0 their keys are left out. */
+  /** The TTL for leases that have none in the file. If it is 0, their keys are left out. */
   readonly leaseTtlSeconds: number;
   readonly stop: AbortSignal;
 };
@@ -39,14 +42,17 @@ type ImportSettings = {
 const callMs = 60_000;
 /** Bounds the attempts for a batch whose keys other clients keep changing. */
 const attemptsMax = 10;
-/** No more, because a batch of short keys may bring 128 large values from the cluster. */
+/**
+ * Read only one batch ahead, because a batch of short keys may fetch 128 large values from the
+ * cluster.
+ */
 const batchesAheadMax = 1;
 /** A placeholder revision: the key table needs one for each record. */
 const placeholder = { main: 1, sub: 0 };
 
 /** Compares the keys of a file with those of a cluster, and writes them. */
 export class ImportedKeys {
-  /** The cluster's, at the latest read. */
+  /** The cluster's revision at the latest read. */
   revision = 0;
   readonly #connection: Connection;
   readonly #operationsMax: number;
@@ -110,12 +116,15 @@ export class ImportedKeys {
     }
   }
 
-  /** The cluster reads the next batch while the caller works on one. No key is in two of them. */
+  /**
+   * The cluster reads the next batch while the caller works on the current one. That is safe,
+   * because no key is in two batches.
+   */
   async *#findAhead(keys: AsyncIterable<KeyToImport>): AsyncGenerator<readonly Found[]> {
     const asked: Promise<readonly Found[]>[] = [];
     for await (const batch of batchesOf(keys, this.#operationsMax)) {
       const finding = this.#find(batch);
-      finding.catch(() => {}); // Its turn reports it.
+      finding.catch(() => {}); // The error surfaces when this batch is awaited.
       if (asked.push(finding) > batchesAheadMax) yield* asked.splice(0, 1);
     }
     yield* asked;

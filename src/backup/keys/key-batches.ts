@@ -33,7 +33,7 @@ export type KeyWrite = {
   readonly key: Uint8Array;
   readonly value?: Uint8Array;
   readonly lease?: bigint;
-  /** The key's when it was read; 0 if it did not exist. */
+  /** The key's mod revision when it was read; 0 if it did not exist. */
   readonly modRevision: number;
 };
 
@@ -44,7 +44,7 @@ export async function* batchesOf<T extends Pick<KeyWrite, 'key' | 'value'>>(
   let batch: T[] = [];
   let bytes = 0;
   for await (const one of items) {
-    // A key is in its compare too.
+    // The key counts twice, because it is also in the transaction's compare.
     const more = 2 * one.key.length + (one.value?.length ?? 0);
     if (batch.length === operationsMax || (bytes + more > batchBytesMax && bytes > 0)) {
       yield batch;
@@ -67,7 +67,10 @@ export async function readBatch(
   return { revision: answer.header?.revision ?? 0, entries };
 }
 
-/** Returns the batch's revision. If one of its keys has changed, nothing is written. */
+/**
+ * Writes the batch and returns its revision. If one of its keys has changed, writes nothing and
+ * returns undefined.
+ */
 export async function writeIfUnchanged(
   connection: Connection,
   batch: readonly KeyWrite[],

@@ -16,7 +16,7 @@ async function answersFor<K, V>(items: Iterable<K>, ask: (item: K) => Promise<V>
   return answers;
 }
 
-/** In seconds; 0 for a lease that has ended. */
+/** Returns the granted TTL of each lease in seconds, or 0 for a lease that has ended. */
 export function grantedTtls(
   connection: Connection,
   leases: readonly bigint[],
@@ -34,7 +34,10 @@ export function grantedTtls(
 /** A lease as a file names it. `ttlSeconds` is 0 if the file does not have it. */
 export type ExportedLease = { readonly id: string; readonly ttlSeconds: number };
 
-/** Keys that shared a lease share the new one. It has one entry for each lease of the file. */
+/**
+ * Maps each lease of the file to a newly granted lease, so that keys that shared a lease still
+ * share one.
+ */
 export class NewLeases {
   readonly #connection: Connection;
   readonly #granted = new Map<string, bigint>();
@@ -43,7 +46,10 @@ export class NewLeases {
     this.#connection = connection;
   }
 
-  /** Grants the missing ones. A lease that no key gets in the end just expires. */
+  /**
+   * Grants the leases that have no new lease yet. If no key is attached to one in the end, it just
+   * expires.
+   */
   async grant(leases: readonly ExportedLease[]): Promise<void> {
     const missing = leases.filter(({ id }) => !this.#granted.has(id));
     const ttls = new Map(missing.map(({ id, ttlSeconds }) => [id, ttlSeconds]));

@@ -10,11 +10,11 @@ import { formatId } from '../../proto/ids.ts';
 import { grantedTtls } from './key-leases.ts';
 import { endLine, headerLine, type KeysHeader, recordLine } from './keys-file.ts';
 
-/** A source of pages yields at least one, and all with the same header. */
+/** A source of pages yields at least one page, and all its pages have the same header. */
 export type KeyPage = {
   readonly header: KeysHeader;
   readonly kvs: readonly KeyValue[];
-  /** In seconds, by lease. */
+  /** The TTL of each lease, in seconds. */
   readonly ttls: ReadonlyMap<bigint, number>;
 };
 
@@ -22,15 +22,18 @@ const pageMs = 60_000;
 export const pageBytes = 4 * 1024 * 1024;
 const pageKeysFirst = 100;
 const pageNamesMax = 10_000;
-/** A Range has no limit in bytes, and the member holds a page whole, whatever its values' sizes. */
+/**
+ * The number of values is limited, because a Range has no limit in bytes, and the member holds the
+ * whole page in memory.
+ */
 const pageValuesMax = 500;
 
 type Reader = Pick<Connection, 'call' | 'serverStream' | 'receivedBytes'>;
 type Rest = { key: Uint8Array; rangeEnd: Uint8Array; revision: number; keysOnly: boolean };
 
 /**
- * Reads the keys at one revision (0: current) in pages of a few megabytes. It yields at least one,
- * and only the first is sure to have a header.
+ * Reads the keys at one revision (0: current) in pages of a few megabytes. It yields at least one
+ * page, and only the first page is sure to have a header.
  */
 export async function* pagesOf(
   connection: Reader,
@@ -57,7 +60,7 @@ export async function* pagesOf(
     if (!page.more || last === undefined) return;
     const from = (rest.key = afterKey(last.key));
     if (triesStream && (yield* streamed(connection, rest))) return;
-    // A server before etcd 3.7 has no such stream. One that has brought keys is opened again.
+    // Try the stream again only if it delivered keys. A server before etcd 3.7 has no RangeStream.
     triesStream = rest.key !== from;
     const bytes = page.kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 1);
     const fitting = Math.floor((pageBytes * page.kvs.length) / bytes);
@@ -66,8 +69,9 @@ export async function* pagesOf(
 }
 
 /**
- * Reads on without a round trip for each page, and advances `rest.key`. Returns false if the stream
- * fails or is late. The next Range then has the client's retries, and reports an error that lasts.
+ * Reads the remaining keys with RangeStream, which needs no round trip for each page, and advances
+ * `rest.key`. Returns false if the stream fails or times out. The caller then sends a Range, which
+ * the client retries, and which reports a lasting error.
  */
 async function* streamed(connection: Reader, rest: Rest): AsyncGenerator<RangeResponse, boolean> {
   let stream: Awaited<ReturnType<typeof open>> | undefined;
@@ -90,7 +94,10 @@ async function* streamed(connection: Reader, rest: Rest): AsyncGenerator<RangeRe
   }
 }
 
-/** Large values that follow small ones may exceed the member's memory, a message or the time. */
+/**
+ * Whether the page was too large. If large values follow small ones, a page may exceed the member's
+ * memory, the message size or the deadline.
+ */
 function isTooLarge(error: unknown, receivedBytes: number): boolean {
   if (!(error instanceof CallError)) return false;
   const isLate = error.code === Code.deadlineExceeded && receivedBytes > pageBytes;
@@ -112,7 +119,10 @@ export async function* livePages(
   }
 }
 
-/** A whole export. `seen` gets each page before its lines, and may throw to end the export. */
+/**
+ * Yields a whole export. `seen` is called with each page before its lines are yielded, and may
+ * throw to end the export.
+ */
 export async function* exportLines(
   pages: AsyncIterable<KeyPage>,
   seen: (page: KeyPage) => void,
@@ -122,7 +132,7 @@ export async function* exportLines(
     seen(page);
     let text = keys === 0 ? headerLine(page.header) : '';
     for (const kv of page.kvs) {
-      // A page of large values can exceed the longest string.
+      // A page of large values can exceed JavaScript's maximum string length.
       if (text.length >= pageBytes) {
         yield Buffer.from(text);
         text = '';

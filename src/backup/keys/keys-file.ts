@@ -35,7 +35,10 @@ export function headerLine({ clusterId, revision, prefix }: KeysHeader): string 
   return lineOf({ format, clusterId, revision, ...bytesField('prefix', prefix) });
 }
 
-/** `ttl` is the one that the key's lease was granted with, or 0 if it has none or has ended. */
+/**
+ * `ttl` is the granted TTL of the key's lease. It is 0 if the key has no lease, or the lease has
+ * ended.
+ */
 export function recordLine(record: KeyRecord, ttl = 0): string {
   const fields = keyFields(record);
   if (ttl > 0) fields['ttl'] = ttl;

@@ -10,13 +10,17 @@ import type { CloudFile } from './path-argument.ts';
 
 export type OldState = {
   /**
-   * Names the request. When an interrupted rewind is repeated with the same name, the keys that it
-   * saved are used, and `open` is not called. Without a name, `open` is called each time.
+   * Identifies the request. If an interrupted rewind is repeated with the same name, it uses the
+   * keys that the first run saved, and `open` is not called. Without a name, `open` is called each
+   * time.
    */
   readonly name?: string;
   /** Set for a local file, which may be the undo file of an unfinished rewind. */
   readonly path?: string;
-  /** Gives an export. With `recipients`, the undo file is encrypted to them by default. */
+  /**
+   * Opens the old keys as an export. If the result has `recipients`, the undo file is encrypted to
+   * them by default.
+   */
   readonly open: () => Promise<ImportInput>;
 };
 

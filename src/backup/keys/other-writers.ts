@@ -9,14 +9,14 @@ import type { RewindPlan } from './rewind-plan.ts';
 
 export type Expected = {
   readonly plan: RewindPlan;
-  /** Of the present state, as it was read. */
+  /** The header of the present state, as it was read. */
   readonly header: KeysHeader;
   readonly operationsMax: number;
 };
 
 /**
- * Describes a change, if there is one. Keys with a lease may come, change and go. `ownRevisions`
- * are those of the plan's writes, once all are done.
+ * Describes a change by another client, if there is one. Changes of keys with a lease are ignored.
+ * After the rewind's writes, `ownRevisions` must hold the revisions of those writes.
  */
 export async function changeByOthers(
   connection: Connection,
@@ -34,7 +34,7 @@ export async function changeByOthers(
       modRevision <= header.revision || ownRevisions?.has(modRevision) ? 'known' : 'newer',
     );
     missing -= known.filter(({ key }) => plan.of(key)?.isLeased === false).length;
-    // etcd 3.7 lists keys without their leases.
+    // Read these keys again, because etcd 3.7 omits the lease from a keys-only listing.
     for await (const batch of batchesOf(newer, operationsMax)) {
       const { entries } = await readBatch(connection, batch);
       const changed = entries.find((kv) => kv?.lease === 0n);

@@ -7,16 +7,21 @@ import { encodeKeyValue, type KeyValue } from '../../proto/generated/mvccpb.ts';
 import type { KeyWrite } from './key-batches.ts';
 import type { KeyToImport } from './keys-file.ts';
 
-/** `shrink` also keeps the length. `skip` is for a key that had a lease or has one. */
+/**
+ * `shrink` includes a new value of the same length. `skip` is for a key that had a lease or has one
+ * now.
+ */
 export type Step = 'delete' | 'shrink' | 'grow' | 'create' | 'same' | 'skip';
 
 export type PlannedKey = {
   readonly step: Step;
-  /** Of the old value; empty once the present one has been compared. */
+  /** The digest of the old value. It is cleared once the present value has been compared. */
   readonly digest: string;
   /** The length of the old value. */
   readonly oldBytes: number;
-  /** Of the present key, each 0 if there is none. `storedBytes` is what `top` counts. */
+  /**
+   * These describe the present key, and are 0 if there is none. `storedBytes` is what `top` counts.
+   */
   readonly modRevision: number;
   readonly version: number;
   readonly storedBytes: number;
@@ -33,7 +38,7 @@ const shown = [
 ] as const;
 const examplesMax = 3;
 
-/** It takes all old keys first, and then all present ones. */
+/** The caller must note all old keys first, and then all present keys. */
 export class RewindPlan {
   /** By the key in Latin-1. */
   readonly #keys = new Map<string, PlannedKey>();
@@ -77,7 +82,9 @@ export class RewindPlan {
     }
   }
 
-  /** The puts of these steps. `old` has the keys that `noteOld` took. */
+  /**
+   * Yields the puts for these steps. `old` must yield the same keys that were given to `noteOld`.
+   */
   async *puts(old: AsyncIterable<KeyToImport>, steps: readonly Step[]): AsyncGenerator<KeyWrite> {
     if (this.count(({ step }) => steps.includes(step)) === 0) return;
     for await (const { key, value } of old) {

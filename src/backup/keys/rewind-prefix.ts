@@ -25,7 +25,9 @@ import { finishRewindOf, type States, UndoFile } from './undo-file.ts';
 
 export type Rewind = {
   readonly connection: Connection;
-  /** Empty for the whole store. Undefined takes the export's prefix, unless that is empty. */
+  /**
+   * Empty means the whole store. Undefined means the export's prefix, which must then not be empty.
+   */
   readonly prefix: Uint8Array | undefined;
   readonly withNeighbours?: boolean;
   readonly old: OldState;
@@ -33,16 +35,19 @@ export type Rewind = {
   readonly undoPath: string | undefined;
   /** Leaves the undo file plain, although the old state is encrypted. */
   readonly isUnencrypted?: boolean;
-  /** Called once the changes are printed and nothing refuses them. False ends with an error. */
+  /**
+   * Called after the changes are printed and all checks have passed. If it returns false, the
+   * rewind ends with an error.
+   */
   readonly confirm: () => Promise<boolean>;
   /** The command that undoes the rewind, without `--file` and `--undo-file`. */
   readonly undoCommand: string;
-  /** For how long no other client may have written to the prefix. */
+  /** How long the prefix must have been free of writes by other clients. */
   readonly quietMs?: number;
   readonly operationsMax?: number;
 };
 
-/** Kubernetes' controllers renew their leadership every two seconds. */
+/** Longer than the two seconds at which Kubernetes' controllers renew their leadership. */
 export const quietMsDefault = 3_000;
 
 type Compared = Expected &
@@ -112,7 +117,7 @@ async function compare(work: KeysWork, rewind: Rewind, old: ImportInput): Promis
   };
 }
 
-/** A key that the file lacks is deleted, so the file must have been made of the whole prefix. */
+/** A rewind deletes the keys that the file lacks, so the export must cover the whole prefix. */
 function chosenKeys(
   { prefix: exported }: KeysHeader,
   { prefix, withNeighbours }: Rewind,
@@ -157,7 +162,7 @@ async function decide(
   }
   if (undo === undefined) return;
   if (await finishRewindOf(undo.path, header)) sayHowToUndo(work, rewind, undo);
-  // A rewind that was undone must not be continued later.
+  // If this run undid an unfinished rewind, that rewind must not be continued later.
   if (rewind.old.path !== undefined) await finishRewindOf(rewind.old.path, header);
 }
 
@@ -180,8 +185,9 @@ async function assertQuiet(connection: Connection, expected: Expected): Promise<
 }
 
 /**
- * Notes each batch's revision. All that frees space comes first, so the prefix is never larger than
- * at the start or at the end, and a quota that allows the result allows every batch.
+ * Writes the plan, and appends each batch's revision to `revisions`. The writes that free space
+ * come first, so the prefix is never larger than at the start or at the end. A quota that allows
+ * the result therefore allows every batch.
  */
 async function write(
   work: KeysWork,

@@ -13,7 +13,10 @@ import type { Expected } from './other-writers.ts';
 import { isWritten } from './rewind-plan.ts';
 
 const callMs = 60_000;
-/** A member counts a prefix after its start. The rewind waits two minutes for that. */
+/**
+ * After a start, a member needs time to count a prefix's usage. The rewind waits up to two minutes
+ * for that.
+ */
 const countPollMs = 250;
 const countPollsMax = 480;
 
@@ -28,7 +31,7 @@ export async function assertFitsQuotas(
 ): Promise<void> {
   let quotas = await enforcedQuotas(connection);
   const effects = effectsOn(quotas, expected);
-  // A full prefix takes deletions and shorter values, so only growth needs room.
+  // A full prefix still accepts deletions and shorter values, so only growth needs room.
   const grows = ({ prefix }: QuotaUsage): boolean => effects.get(prefix)?.grows === true;
   for (let polls = 0; quotas.some((one) => grows(one) && !one.isCounted); polls += 1) {
     if (polls === countPollsMax) throw refusal("the member is still counting the prefix's usage");
@@ -64,7 +67,10 @@ async function enforcedQuotas(connection: Connection): Promise<readonly QuotaUsa
   }
 }
 
-/** By the quota's prefix. A stored key includes its revisions, which are rounded up here. */
+/**
+ * Returns the effects by the quota's prefix. The stored size of a key includes its revision
+ * numbers, for which the highest possible revision is assumed.
+ */
 function effectsOn(
   quotas: readonly QuotaUsage[],
   { plan, header }: Expected,

@@ -82,7 +82,10 @@ async function runRewind(call: Call): Promise<void> {
   });
 }
 
-/** What an undo needs too, to reach the same cluster and open its file. None holds a secret. */
+/**
+ * The flags that the undo command repeats, to reach the same cluster and open its file. None of
+ * them holds a secret.
+ */
 const repeatedFlags = [
   ...['endpoints', 'discovery-srv', 'discovery-srv-name', 'cacert', 'cert', 'key'],
   ...['insecure-discovery', 'insecure-skip-tls-verify', 'insecure-transport'],
@@ -90,14 +93,15 @@ const repeatedFlags = [
 ];
 
 function undoCommandOf({ flags, session }: Call): string {
-  // A flag is refused beside its variable.
+  // Leave out flags that are set in the environment, because giving both the flag and its variable
+  // is refused.
   const inherited = globalFlags.filter((flag) => session.environment[variableOf(flag)]);
   const typed = (name: string) =>
     inherited.some((flag) => flag.name === name) ? [] : flags.typed(name);
   const words = repeatedFlags.flatMap((name) =>
     typed(name).map((text) => `--${name}=${inShell(text)}`),
   );
-  // Without its password, which the command then asks for.
+  // The password is left out, and the undo command asks for it.
   const user = typed('user').at(-1)?.split(':')[0];
   if (user !== undefined) words.push(`--user=${inShell(user)}`);
   if (flags.isOn('all')) words.push('--all');

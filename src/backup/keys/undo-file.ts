@@ -21,26 +21,31 @@ import type { KeysHeader } from './keys-file.ts';
 import type { KeysWork } from './old-state.ts';
 import { isWritten, type RewindPlan } from './rewind-plan.ts';
 
-/** It has no stored key or value, so it is never encrypted. */
+/**
+ * The content of PATH.unfinished. It holds no key or value from the store, so it is never
+ * encrypted.
+ */
 type Mark = {
   /** The cluster and the prefix. */
   readonly subject: string;
-  /** Of the undo file. */
+  /** The revision and the checksum of the undo file. */
   readonly revision: number;
   readonly sha256: string;
-  /** What PATH.target was read for, and its revision. */
+  /** The request for which PATH.target was read, and the revision of that file. */
   readonly request: string | undefined;
   readonly oldRevision: number;
   readonly recipients: readonly string[];
 };
 
-/** Both states lie below TMPDIR, so that no compaction takes one away. */
+/**
+ * Both states are copied below TMPDIR, so that a compaction during the rewind cannot remove either.
+ */
 export type States = {
   readonly plan: RewindPlan;
   readonly old: ImportInput;
   readonly oldRevision: number;
   readonly present: ImportInput;
-  /** Of the present state. */
+  /** The header of the present state. */
   readonly header: KeysHeader;
 };
 
@@ -60,7 +65,10 @@ export class UndoFile {
     this.#first = first;
   }
 
-  /** `request` names the prefix and the old state, unless that must be read anew each time. */
+  /**
+   * `request` identifies the prefix and the old state. It is undefined if the old state must be
+   * read again on each run.
+   */
   static async at(path: string, request: string | undefined, work: KeysWork): Promise<UndoFile> {
     if (/^-?$|\/$|^[a-z][a-z\d+.-]+:\//i.test(path)) {
       throw badArguments(`--undo-file ${path || '""'} is not the name of a local file`);
@@ -84,7 +92,10 @@ export class UndoFile {
     return await importInput(target, encryption, stop);
   }
 
-  /** The newest backup may by now hold what the first run has left. */
+  /**
+   * Refuses to continue towards another revision. By now, the newest backup may hold the
+   * half-rewound keys of the first run.
+   */
   assertSameTarget(oldRevision: number): void {
     const first = this.#first?.oldRevision;
     if (!this.#isRepeated || first === oldRevision) return;
@@ -92,7 +103,7 @@ export class UndoFile {
     throw new Error(`${began}: give --to-revision=${first}, or a key for ${this.path}.target`);
   }
 
-  /** Refuses a path that cannot serve. The result saves the files. */
+  /** Refuses a path that cannot be used, and returns a function that saves the files. */
   async prepare(states: States, isUnencrypted = false): Promise<() => Promise<void>> {
     const { header, plan, old, oldRevision, present } = states;
     const [first, { say, encryption }] = [this.#first, this.#work];
@@ -104,10 +115,11 @@ export class UndoFile {
       if (recipients.length === 0) refusePlainAge(this.path);
       if (recipients.length === 0 && !isUnencrypted) await refuseEncryptedPlace(this.path);
       return async () => {
-        // The question may have been open for long.
+        // Check again, because the user may have taken a long time to confirm.
         assertFree(this.path);
         await this.#write(`${this.path}.target`, old, recipients);
-        // The mark is there before the undo file has its name, so a crash never leaves that alone.
+        // The mark is written before the undo file gets its name, so a crash never leaves an undo
+        // file without its mark.
         await this.#write(this.path, present, recipients, (sha256) =>
           this.#mark({ subject: subjectOf(header), revision: header.revision, sha256, ...target }),
         );
@@ -118,7 +130,8 @@ export class UndoFile {
       throw new Error(`${this.path} ${whose}: give another --undo-file`);
     }
     say(`continuing a rewind: ${this.path} keeps the keys of revision ${first.revision}`);
-    // What the first run wrote is not written again, so these values are other clients'.
+    // Keys that the first run rewound are not written again, so these newer values come from other
+    // clients.
     const newer = plan.count((one) => isWritten(one) && one.modRevision > first.revision);
     const second = `${this.path}.${header.revision}`;
     const changed = `${plural(newer, 'key has', 'keys have')} changed since`;
@@ -129,14 +142,18 @@ export class UndoFile {
         this.secondPath = second;
       }
       if (this.#isRepeated) return;
-      // Not even a crash may leave this target under the name of the first request.
+      // Clear the request first, so that a crash cannot leave the new target marked with the first
+      // request.
       await this.#mark({ ...first, request: undefined });
       await this.#write(`${this.path}.target`, old, recipients);
       await this.#mark({ ...first, ...target });
     };
   }
 
-  /** For a run that has written no key. False if the files stay, because an earlier run may have. */
+  /**
+   * Removes the files after a run that wrote no key. Returns false and keeps them if there was an
+   * earlier run, which may have written keys.
+   */
   async withdraw(): Promise<boolean> {
     if (this.#first !== undefined) return false;
     await nodeDisk.remove(this.path);
@@ -186,7 +203,7 @@ async function removeMark(path: string): Promise<void> {
   await nodeDisk.syncDir(dirname(path));
 }
 
-/** Undefined unless the mark was made for the very file that is at the path. */
+/** Returns the mark only if its checksum matches the file that is at the path now. */
 async function markOf(path: string): Promise<Mark | undefined> {
   const markPath = `${path}.unfinished`;
   if (!existsSync(markPath) || !existsSync(path)) return undefined;

@@ -11,8 +11,8 @@ const behindMax = 5_000;
 /**
  * Ranks the members to ask for a snapshot. Healthy followers come first, because the leader is the
  * busiest; then the leader; then any member that answers, because the last member of a broken
- * cluster matters most. One that has found damage comes last, and sends only a snapshot that it
- * has verified. Learners and members with a CORRUPT alarm are never asked.
+ * cluster matters most. A member that has found damage comes last, and sends a snapshot only after
+ * verifying it. Learners and members with a CORRUPT alarm are never asked.
  */
 export function membersToAsk(view: ClusterView): readonly MemberView[] {
   const rankOf = (member: MemberView): number => {

@@ -42,14 +42,20 @@ type Opened = {
   readonly history: History;
   readonly others: readonly History[];
   readonly seen: MemberProbe;
-  /** The other member hashes while the snapshot is stored. */
+  /** The comparison with another member's hash, which runs while the snapshot is stored. */
   readonly opinion: Promise<Opinion> | undefined;
 };
 
-/** Other programs may take a name or a history's number first. */
+/**
+ * A save may need several tries, because another program may take a name or a history's number
+ * first.
+ */
 const triesMax = 10;
 
-/** Saves the cluster from the best member that supplies a snapshot, and is not outvoted. */
+/**
+ * Saves the cluster from the best member that supplies a snapshot. A member whose hash differs from
+ * that of a majority is skipped.
+ */
 export async function saveBackup(work: Work, source: Source, saving: Saving): Promise<Saved> {
   const { report } = saving;
   report.stage = 'cluster';
@@ -111,14 +117,16 @@ async function openOn(
   };
   for (let tried = 1; tried <= triesMax; tried += 1) {
     const { catalog, seen, found } = await identify(work, look);
-    // A damaged member lacks the last backup's hash too, and must not begin a history for that.
+    // A damaged member also fails to match the last backup's hash, just like a restored cluster. So
+    // compare it with the other members before a new history is begun.
     const isKnown = catalog.histories.some(({ clusterId }) => clusterId === seen.clusterId);
     const hashed = isKnown && !('backups' in found) && (await hashMember(asked, clock));
     if (hashed) await secondOpinion({ ...comparing, say: () => {} }, hashed);
     const history = await atDestination(() => begin(work, catalog, found));
     if (history === undefined) continue;
     const snapshot = await openSnapshot(asked, clock);
-    // The snapshot must come from the process that was identified.
+    // Probe again, because the snapshot must come from the same process and data that were
+    // identified above.
     const again = await probeMember(source, connection).catch(() => undefined);
     const isSame =
       again?.clusterId === seen.clusterId &&
@@ -128,7 +136,7 @@ async function openOn(
     const others = catalog.histories.filter(({ id }) => id !== history.id);
     if (isSame) {
       const opinion = snapshot.hashed && secondOpinion(comparing, snapshot.hashed);
-      // It is awaited only once the snapshot is stored.
+      // Avoids an unhandled rejection: the promise is awaited only after the snapshot is stored.
       void opinion?.catch(() => {});
       return { snapshot, history, others, seen, opinion };
     }
@@ -210,7 +218,8 @@ async function writeSnapshot(
   const plainPath = keepsPlain ? await scratch.keep(fromMember()) : undefined;
   const plain = plainPath === undefined ? fromMember() : scratch.chunks(plainPath);
   const keys = encryption.recipients.length;
-  // The snapshot's own check has hashed the plain bytes already.
+  // An unencrypted file needs no second hash, because checking the snapshot has already hashed
+  // those bytes.
   const hash = keys > 0 ? createHash('sha256') : undefined;
   let bytes = 0;
   async function* stored(): AsyncGenerator<Uint8Array> {
@@ -227,7 +236,10 @@ async function writeSnapshot(
   return { bytes, sha256: hash?.digest('hex') ?? snapshot.sha256(), plainPath };
 }
 
-/** Claims a name. This second's name may belong to another backup or a killed save. */
+/**
+ * Claims a name. Names contain the time in seconds, so this second's name may already belong to
+ * another backup or to a killed save.
+ */
 async function takeName(work: Work, revision: number, request: string) {
   const { store, clock, stop } = work;
   for (let tried = 1; ; tried += 1) {
@@ -240,7 +252,10 @@ async function takeName(work: Work, revision: number, request: string) {
   }
 }
 
-/** Undefined for Go etcd, whose probe has only the origins of other members. */
+/**
+ * The origin of the probed member itself. Undefined for Go etcd, whose probe has only the origins
+ * of other members.
+ */
 function ownOrigin({ mark, memberId }: MemberProbe): string | undefined {
   return mark.origins[formatId(memberId)];
 }

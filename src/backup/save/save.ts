@@ -122,7 +122,7 @@ async function savedBefore(
   if (request === '') return undefined;
   report.stage = 'destination';
   const { histories } = await readCatalog(work.store);
-  // Without the private key only the attempt that made a backup can verify it.
+  // Without the private key, an encrypted backup can be verified only by the attempt that made it.
   const isUsable = ({ metadata }: Backup): boolean =>
     !verifies || metadata.verifiedAt !== undefined || metadata.recipients === undefined;
   const found = histories

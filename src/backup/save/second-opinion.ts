@@ -41,13 +41,17 @@ export type Comparing = {
 
 type MemberHash = StoreHash & { readonly member: MemberView };
 
-/** Another member may be this much slower than the first, beyond the time for any answer. */
+/**
+ * Another member may take this many times as long to hash as the first, in addition to the usual
+ * timeout.
+ */
 const slownessMax = 3;
 
 /**
- * Asks one member after the other until one gives a comparable hash, and the rest only if that
- * differs. Throws OutvotedError, and nothing else. A difference that no majority decides is only
- * recorded: a backup that may be damaged is worth more than none.
+ * Asks the other members in turn until one gives a comparable hash. The rest are asked only if that
+ * hash differs. Throws OutvotedError if a majority has another hash, and throws nothing else. If no
+ * majority decides, the difference is only recorded, because a backup that may be damaged is better
+ * than none.
  */
 export async function secondOpinion(comparing: Comparing, hashed: Hashed): Promise<Opinion> {
   const { view, member, candidates, say } = comparing;
@@ -55,7 +59,8 @@ export async function secondOpinion(comparing: Comparing, hashed: Hashed): Promi
   const own = { hash, compactRevision, hashRevision: revision, member };
   const others: MemberHash[] = [];
   for (const other of candidates) {
-    // Behind a load balancer, the hash may be another member's than the one that was chosen.
+    // Behind a load balancer, the hash may have come from another member than the chosen one. Skip
+    // both.
     if (other.id === member.id || other.id === hashed.memberId) continue;
     const answer = await hashAt(comparing, other, hashed).catch(() => undefined);
     if (answer === undefined || !areComparable(own, answer)) continue;
@@ -106,12 +111,16 @@ function hashAt(
   });
 }
 
-/** Undefined if the member cannot tell, or tells only root. Rejects if it does not answer. */
+/**
+ * Whether the member's data is a copy of another member's. Undefined if the member cannot tell, or
+ * tells only root. Rejects if it does not answer.
+ */
 function isCopyAt(comparing: Comparing, member: MemberView): Promise<boolean | undefined> {
   return askMember(comparing, member, async (connection) => {
     const deadline = deadlineOf(comparing.source);
     const origin = await connection.call(methods.Data.Origin, {}, deadline).catch(refusedOnly);
-    // Behind a load balancer another member may answer, and this one may be a copy.
+    // Behind a load balancer another member may have answered. Assume then that this member is a
+    // copy.
     return origin && origin.header?.memberId !== member.id ? true : isCopyIn(origin);
   });
 }
@@ -124,7 +133,8 @@ async function askMember<T>(
 ): Promise<T | undefined> {
   stop.throwIfAborted();
   const connection = await source.session.connect([other.endpoint], otherMemberMs);
-  // Closing the connection would end a call that is under way only a second later.
+  // Race against the stop, because closing the connection would end a running call only a second
+  // later.
   const stopped = Promise.withResolvers<undefined>();
   const onStop = (): void => stopped.resolve(undefined);
   stop.addEventListener('abort', onStop, { once: true });

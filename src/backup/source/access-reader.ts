@@ -18,18 +18,18 @@ import { type MemberSnapshot, openBare } from './member-snapshot.ts';
 import { deadlineOf, type Source } from './source.ts';
 
 const { AuthStatus, UserList, UserGet, RoleList, RoleGet } = methods.Auth;
-/** Each of these calls is an entry of the log, and concurrent ones share a sync. */
+/** Each of these calls adds an entry to the Raft log, and concurrent calls share one fsync. */
 const callsAtOnceDefault = 16;
 const listingsMax = 3;
 
 export type AccessStatus = AccessVersion & {
   /** The cluster had this version at a moment when it had at least this revision. */
   readonly revision: number;
-  /** False for Go etcd and etcd-ts 0.8, whose hashes only a snapshot has. */
+  /** False for Go etcd and etcd-ts 0.8, which reveal password hashes only in a snapshot. */
   readonly tellsPasswords: boolean;
 };
 
-/** `revision` is the cluster's after the reading, so the state was reached no later. */
+/** `revision` is the cluster's revision after the reading, so the users had this state by then. */
 export type AccessReading = { readonly state: AccessState; readonly revision: number };
 
 /** Whether asking again is of no use: the caller is not root, or the member is etcd 3.4. */
@@ -40,7 +40,10 @@ export function isAccessRefusal(error: unknown): boolean {
 export class AccessReader {
   readonly #source: Source;
   readonly #callsAtOnce: number;
-  /** While the member's log ends at `index`, nothing has followed the last AuthStatus. */
+  /**
+   * The result of the last AuthStatus call. It is still valid while the member's log ends at
+   * `index`, because then no entry has followed that call.
+   */
   #last: { connection: Connection; index: number; version: AccessVersion } | undefined;
 
   constructor(source: Source, callsAtOnce = callsAtOnceDefault) {
@@ -65,8 +68,9 @@ export class AccessReader {
   }
 
   /**
-   * A listing that meets a change is repeated. If changes never pause, it gets the version from
-   * before it: no part of it is older, and the next status shows that it is outdated.
+   * Reads all users and roles, and repeats the listing if they change meanwhile. If the changes
+   * never pause, the last listing is labelled with the version from before it. No part of the
+   * listing is older than that version, and the next `status` shows that it is outdated.
    */
   async read(connection: Connection): Promise<AccessReading> {
     const told = await this.#access(connection, false);
@@ -86,8 +90,8 @@ export class AccessReader {
   }
 
   /**
-   * Downloads a whole snapshot to a scratch file, and keeps only its users and roles. It has a
-   * connection of its own, so that it delays no watch and outlives the stream's reconnections.
+   * Downloads a whole snapshot to a scratch file, and keeps only its users and roles. The download
+   * has its own connection, so that it delays no watch and survives the stream's reconnections.
    */
   async readSnapshot(
     { scratch, stop }: Pick<Work, 'scratch' | 'stop'>,
@@ -124,7 +128,10 @@ export class AccessReader {
     return { users, roles };
   }
 
-  /** All that etcd 3.4 tells. It costs two entries of the log, and one for each name. */
+  /**
+   * Lists users and roles with only the calls that etcd 3.4 has. This adds two entries to the Raft
+   * log, and one more for each name.
+   */
   async list(connection: Connection): Promise<Pick<AccessState, 'users' | 'roles'>> {
     const deadline = (): number => deadlineOf(this.#source);
     const names = await this.names(connection);
@@ -134,7 +141,7 @@ export class AccessReader {
     });
     const roles = await getEach(names.roles, this.#callsAtOnce, async (role) => {
       const { perm } = await connection.call(RoleGet, { role }, deadline());
-      // etcd makes up the answer for root, which needs no permission.
+      // etcd invents a permission for the role root, which needs none, so that answer is ignored.
       return { name: utf8Bytes(role), keyPermission: role === 'root' ? [] : perm };
     });
     return { users, roles };

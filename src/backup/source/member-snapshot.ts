@@ -50,8 +50,9 @@ const checksumBytes = 32;
 const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 /**
- * Reads the figures, then opens the snapshot. A compaction in between changes the hash, so in that
- * case it starts over. A member that always compacts, or has no HashKV, is saved without figures.
+ * Reads the figures, then opens the snapshot. A compaction in between changes the hash, so this
+ * function then starts over. A member that compacts during every attempt, or has no HashKV, is
+ * saved without figures.
  */
 export async function openSnapshot(asked: Asked, clock: Clock): Promise<MemberSnapshot> {
   const { source, connection } = asked;
@@ -72,7 +73,7 @@ export async function openSnapshot(asked: Asked, clock: Clock): Promise<MemberSn
     0;
   const revision = await revisionNow();
   const snapshot = await openBare(asked);
-  // No compaction can have passed the revision that the member has now.
+  // The current revision is an upper bound for the snapshot's compacted revision.
   const compactRevision = await revisionNow().catch((error: Error) => {
     snapshot.close();
     throw error;
@@ -81,7 +82,10 @@ export async function openSnapshot(asked: Asked, clock: Clock): Promise<MemberSn
   return { ...snapshot, figures };
 }
 
-/** Opens the snapshot without figures, whose hash would stall the writes of a Go member. */
+/**
+ * Opens the snapshot without reading figures, because computing the hash would stall the writes of
+ * a Go member.
+ */
 export async function openBare(asked: Asked): Promise<Omit<MemberSnapshot, 'figures'>> {
   const { connection, member, stop } = asked;
   const stream = await connection.serverStream(methods.Maintenance.Snapshot, {}, Infinity);
@@ -131,7 +135,8 @@ export async function hashMember(asked: Asked, clock: Clock): Promise<Hashed | u
   const { source, connection, member } = asked;
   const beganMs = clock.monotonicMs();
   const deadline = hashDeadlineOf(source, member.status?.dbSize);
-  // 0 means the newest revision, which etcd refuses to hash by its number if it is compacted.
+  // 0 means the newest revision. If that revision is compacted, etcd refuses to hash it by its
+  // number.
   const hashed = await connection
     .call(methods.Maintenance.HashKV, { revision: 0 }, deadline)
     .catch(refusedOnly);
@@ -153,7 +158,9 @@ export async function countKeys(
   return (await connection.call(methods.KV.Range, counting, deadline)).count;
 }
 
-/** Detects a newer compaction: it makes a read at the previous compact revision fail. */
+/**
+ * Whether the member has compacted beyond `before`, in which case a read at that revision fails.
+ */
 async function isCompacted({ source, connection }: Asked, before: number): Promise<boolean> {
   const revision = Math.max(before, 1);
   const request = { key: allKeys.key, revision, countOnly: true, serializable: true };

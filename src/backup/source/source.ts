@@ -1,4 +1,6 @@
-/** The cluster that is backed up: its members, and what tells which history they have. */
+/**
+ * The cluster that is backed up: how to find its members, and how to probe which history they have.
+ */
 
 import { hashTimeoutMs } from '../../base/store-hashes.ts';
 import { CallError } from '../../client/call-error.ts';
@@ -31,20 +33,23 @@ export type MemberProbe = {
   /** A quorum has confirmed that the member has every acknowledged write. */
   readonly isCurrent: boolean;
   readonly mark: Mark;
-  /** The raft index minus the revision is at most this, and at least `mark.indexAhead`. */
+  /** An upper bound for the Raft index minus the revision. `mark.indexAhead` is the lower bound. */
   readonly indexAheadMost: number;
   /** The origin of each member that reported one, beginning with this member's if it has one. */
   readonly origins: readonly OriginResponse[];
-  /** This member has an origin, and another one did not answer. */
+  /** Set if this member has an origin, but some other member did not answer. */
   readonly lacksOrigins: boolean;
   /** Whether the member has the backup's keys; undefined if a compaction prevents the comparison. */
   hasHash(metadata: BackupMetadata): Promise<boolean | undefined>;
 };
 
-/** Other members are useful, but not worth a wait. */
+/** A short timeout for other members, whose answers are useful but not worth a long wait. */
 export const otherMemberMs = 2_000;
 
-/** A proxy that draws one of five members for each call misses one this often once in 1,000 times. */
+/**
+ * If a proxy picks one of five members at random for each call, this many calls all miss a given
+ * member once in 1,000 times.
+ */
 const triesPerAnswerMax = 32;
 
 export function sourceOf({ session, flags }: Call): Source {
@@ -61,12 +66,14 @@ export function hashDeadlineOf({ answerMs }: Source, storeBytes = 0): number {
 }
 
 /**
- * Finds the members. Where a quick look finds none, as with a slow member, a learner or a proxy,
- * the endpoints themselves are taken and get all the time that the flags allow.
+ * Finds the members with a short timeout. That may find none, as with a slow member, a learner or a
+ * proxy. Then the first endpoint that answers is taken as the only member, and gets the full
+ * timeout of the flags.
  */
 export async function findMembers(source: Source, given?: readonly string[]): Promise<ClusterView> {
   const endpoints = given ?? (await source.session.settings()).endpoints;
-  // A login waits for its member, so an absent one would hold every look up for `--dial-timeout`.
+  // A login waits for its member, so with the usual timeout an absent member would delay every
+  // search by `--dial-timeout`.
   const quick = {
     settings: () => source.session.settings(),
     connect: (some?: readonly string[]) => source.session.connect(some, otherMemberMs),
@@ -97,8 +104,9 @@ async function askOnce<T>(
 }
 
 /**
- * Repeats a call until `memberId` answers it, since a proxy may choose a member for each call. The
- * figures of a member that lags, beside another's word that they are current, look like a restore.
+ * Repeats a call until `memberId` answers it, because a proxy may choose another member for each
+ * call. If one member confirmed that it is current, and a lagging member gave the figures, the
+ * cluster would seem to have been restored.
  */
 async function answerOf<T extends Answer | undefined>(memberId: bigint, ask: () => Promise<T>) {
   for (let tries = 0; tries < triesPerAnswerMax; tries += 1) {
@@ -110,7 +118,7 @@ async function answerOf<T extends Answer | undefined>(memberId: bigint, ask: () 
 
 type Answer = { readonly header?: ResponseHeader | undefined };
 
-/** Asks the member at `connection`, and `others` for their origins. */
+/** Probes the member at `connection`, and asks the members in `others` for their origins. */
 export async function probeMember(
   source: Source,
   connection: Connection,
@@ -127,10 +135,12 @@ export async function probeMember(
   const memberId = (own ?? first).header?.memberId ?? 0n;
   const status = () => answerOf(memberId, anyStatus);
   const confirmed = first.leader === 0n ? undefined : await answerOf(memberId, read);
-  // An answer's revision and indexes are not of one moment, so two answers bound the difference.
+  // The revision and the indexes in one answer are not read at the same moment. Two answers give a
+  // lower and an upper bound for their difference.
   const [before, after] = [await status(), await status()];
   const { clusterId = 0n, revision = 0 } = after.header ?? {};
-  // Go etcd has no origin, but the other members of a mixed cluster tell its history.
+  // A Go member has no origin, but in a mixed cluster the other members' origins identify the
+  // history.
   const asked = others
     .filter((one) => one.status !== undefined && one.id !== memberId)
     .map(({ endpoint }) =>
@@ -141,7 +151,8 @@ export async function probeMember(
   const isAnySilent =
     others.some((one) => one.status === undefined && one.id !== memberId) ||
     settled.some((one) => one.status === 'rejected');
-  // A connection outlives the process at its other end, and the next may have other data.
+  // Check the origin again. The connection may have reconnected to a restarted process with other
+  // data.
   if (own !== undefined && own.id !== (await answerOf(memberId, origin))?.id) {
     throw new Error('its data changed while it was asked');
   }
@@ -185,7 +196,7 @@ async function originAt(
   return origin?.id === '' ? undefined : origin;
 }
 
-/** Swallows a server's refusal, and rethrows the lack of an answer. */
+/** Ignores an error with which the server refused a call, and rethrows if there was no answer. */
 export function refusedOnly(error: unknown): undefined {
   if (!(error instanceof CallError) || error.isUnanswered) throw error;
 }

@@ -20,13 +20,22 @@ import type { Work } from '../work/work.ts';
 import type { MemberChoice } from './member-choice.ts';
 import type { Started } from './series-start.ts';
 
-/** Keys are written without their users after this long, as when the cluster has just been lost. */
+/**
+ * After this long, changes of keys are written without waiting for the check of the users, because
+ * the cluster may have just been lost.
+ */
 const waitMsMax = 2_000;
-/** A change counts from the check before it, if that is longer ago than this and than the lag. */
+/**
+ * If the previous check is older than this and than the lag, a change of users is dated to that
+ * check, and not to the moment at which it was found.
+ */
 const lateMsMin = 10_000;
-/** A member logs each refusal. */
+/** After a refusal, wait this long before asking again, because a member logs each refusal. */
 const refusedRetryMs = 10 * 60_000;
-/** A snapshot costs the member a read of all its data. */
+/**
+ * The least time between two snapshots for passwords, because each makes the member read all its
+ * data.
+ */
 const snapshotEveryMs = 3_600_000;
 
 export type RecorderOptions = {
@@ -44,7 +53,10 @@ export type RecorderOptions = {
   readonly troubled: (error: Error) => void;
 };
 
-/** `isPresent` is false for a snapshot's users, which later rights may have overtaken. */
+/**
+ * `isPresent` is false for users that were read from a snapshot, whose permissions may have changed
+ * since.
+ */
 type Unwritten = {
   readonly file: AccessFile;
   readonly lines: readonly string[];
@@ -62,13 +74,16 @@ export class AccessRecorder {
   #checked: Moment;
   #newest: AccessFile | undefined;
   #number: number;
-  /** A write that has failed. It is repeated under its name, because it may have taken effect. */
+  /**
+   * A record whose write has failed. It is written again under the same name, because the first
+   * write may have taken effect.
+   */
   #unwritten: Unwritten | undefined;
-  /** The running check, and one that waits for it. */
+  /** The running check, and the next check, which waits for it. */
   #checking: Promise<void> = Promise.resolve();
   #nextCheck: Promise<void> | undefined;
   #coveredRevision = 0;
-  /** These four are by the monotonic clock. */
+  /** These four times are from the monotonic clock. */
   #currentMs = -Infinity;
   #refusedMs = -Infinity;
   #snapshotMs = -Infinity;
@@ -91,7 +106,8 @@ export class AccessRecorder {
     const named = accessFilesIn([{ name: metadata.access?.file ?? '' }]);
     this.#number = [...own, ...named].reduce((most, { number }) => Math.max(most, number), 0);
     this.#newest = own.toSorted(byVersion).at(-1);
-    // A record that begins at a revision counts only for later ones.
+    // If the users were not checked at this position, assume one revision less, because a record
+    // applies only to revisions after its first.
     const assumed = position.revision - Number(started.isUnchecked);
     const { checkedRevision = assumed, checkedAt } = metadata.access ?? {};
     this.#checked = {
@@ -99,26 +115,27 @@ export class AccessRecorder {
       atMs: Math.max(checkedAt ? Date.parse(checkedAt) : fromMs, this.#newest?.fromMs ?? 0),
     };
     if (this.#newest?.hasPasswords === false) this.#lacksPasswordsMs = clock.monotonicMs();
-    // The hour also counts across restarts, by the last record with passwords.
+    // The hour between snapshots also holds across restarts. It counts from the last record with
+    // passwords.
     const ageMs = accessFiles
       .map((file) => (file.hasPasswords ? clock.wallMs() - file.fromMs : -1))
       .reduce((least, ms) => (ms < 0 ? least : Math.min(least, ms)), Infinity);
     this.#snapshotMs = clock.monotonicMs() - ageMs;
   }
 
-  /** Whether a check has succeeded within the lag, or none can. */
+  /** Whether a check has succeeded within the lag, or the cluster refuses all checks. */
   get isCurrent(): boolean {
     const { work, lagMs } = this.#options;
     return this.#isRefused || work.clock.monotonicMs() - this.#currentMs <= lagMs;
   }
 
   /**
-   * Stores the present users, unless a check has followed `revision` already. It never throws, and
-   * a slow check goes on after it has returned.
+   * Records the present users, unless they were already checked at or after `revision`. This never
+   * throws. It waits at most `waitMsMax`, and a slower check continues in the background.
    */
   async check(revision = Infinity): Promise<void> {
     if (revision <= this.#coveredRevision || this.#isRefused) return;
-    // The running check may have read the users before the caller's reason arose.
+    // Queue a new check, because the running one may have read the users too early for this caller.
     this.#nextCheck ??= this.#checking.then(() => {
       this.#nextCheck = undefined;
       this.#checking = this.#checkOnce().catch((error: Error) => this.#failed(error));
@@ -198,7 +215,10 @@ export class AccessRecorder {
     await this.#write(state, atMs, { first, last, fromMs }, true);
   }
 
-  /** The rights have been checked since the download, so these are never newer than those. */
+  /**
+   * Records the users of a downloaded snapshot. The permissions have been checked since the
+   * download, so the snapshot's users are never newer than the last check.
+   */
   async #recordPasswords(state: AccessState, atMs: number): Promise<void> {
     const { revision, atMs: fromMs } = this.#checked;
     this.#downloaded = undefined;
@@ -251,7 +271,10 @@ export class AccessRecorder {
     if (isPresent) onChange();
   }
 
-  /** It waits one lag after a change, so that the next commands of a script share its snapshot. */
+  /**
+   * Downloads a snapshot for its passwords. This waits one lag after a change, so that one snapshot
+   * also covers the next commands of a script.
+   */
   #downloadIfDue(): void {
     const { work, members, lagMs, over, say } = this.#options;
     const nowMs = work.clock.monotonicMs();

@@ -33,7 +33,7 @@ export type StreamOptions = StreamSettings & {
   readonly onPasswordRefused: () => void;
 };
 
-/** `isFailing` distinguishes errors, which a restart may cure, from slow progress. */
+/** `isFailing` tells errors, which a restart may cure, from slow progress. */
 export type Stall = { readonly message: string; readonly isFailing: boolean };
 
 /** At this time the cluster had no changes beyond this revision. */
@@ -44,7 +44,10 @@ type Running = Started & {
   readonly writer: ChangesWriter;
   readonly access: AccessRecorder;
   mark: Mark | undefined;
-  /** The latest such moment whose changes are all stored, and one that waits for that. */
+  /**
+   * `stored` is the latest such moment whose changes are all stored. `waiting` is a later moment
+   * whose changes are still being written.
+   */
   stored?: Complete;
   waiting?: Complete | undefined;
   /** By the monotonic clock. */
@@ -53,11 +56,13 @@ type Running = Started & {
 
 /** The time for the final flush, out of the twenty seconds allowed for shutdown. */
 const lastWriteMs = 14_000;
-/** An idle stream writes its metadata less and less often: a bucket may keep every version. */
+/**
+ * An idle stream writes its metadata less and less often, because a bucket may keep every version.
+ */
 const progressIntervalMs = { least: 10_000, most: 15 * 60_000 };
 /** A lasting error is logged again at this interval. */
 const remindMs = 60_000;
-/** Each attempt lists the destination. */
+/** The pause between attempts to start grows, because each attempt lists the destination. */
 const startRetryMs = { first: 100, most: 8_000 };
 const snapshotRetryMs = 30_000;
 /** Switching to another member takes less than this, and does not count as a stall. */
@@ -70,11 +75,14 @@ export class ChangeStream {
   #troubleLoggedMs = 0;
   /** When the stream last kept up, and the latest error since then. */
   #health: { atMs: number; error: string };
-  /** From this time of the monotonic clock, the metadata is written less and less often. */
+  /**
+   * The time of the last change, by the monotonic clock. From then on, the metadata is written less
+   * and less often.
+   */
   #changedMs = 0;
   #hasSnapshot = false;
   #snapshotError = '';
-  /** True until the stream has first had a snapshot and every change. Only then is it healthy. */
+  /** True until the stream first has a snapshot and has caught up. Only then is it healthy. */
   isStarting = true;
 
   constructor(options: StreamOptions) {
@@ -98,7 +106,10 @@ export class ChangeStream {
     return { message: `the first snapshot failed: ${this.#snapshotError}`, isFailing: false };
   }
 
-  /** Makes an idle stream record its time soon, which shows another cluster that this one lives. */
+  /**
+   * Makes an idle stream update its metadata soon, so that another cluster at the same destination
+   * can see that this cluster is running.
+   */
   showLife(): void {
     this.#changedMs = this.#options.work.clock.monotonicMs();
   }
@@ -141,7 +152,8 @@ export class ChangeStream {
     this.#changedMs = clock.monotonicMs();
     const running = this.#open(started, over);
     const { writer, access } = running;
-    // The snapshot then has the passwords of the first record, which Go etcd does not tell.
+    // Record the users before the snapshot is taken. The snapshot then has the passwords for that
+    // first record, which Go etcd does not reveal otherwise.
     if (started.needsSnapshot) await access.check();
     const feed = new ChangeFeed(started.position, started.fromMs, {
       ...{ clock, stop: over, askMs: lagMs / 4, frozenMs, troubled },
@@ -169,7 +181,8 @@ export class ChangeStream {
       }
     } finally {
       writer.close();
-      // A change of users makes no revision, so the writer may have no reason to ask.
+      // Check the users a last time. A change of users creates no revision, so the writer may not
+      // have asked for a check.
       const checking = stop.aborted ? access.check() : undefined;
       await Promise.allSettled([writing, checking]);
       await access.close();
@@ -237,8 +250,8 @@ export class ChangeStream {
   }
 
   /**
-   * Records the time up to which all changes are stored, so that a time without changes can be
-   * restored too, and a lost file is noticed. Returns false if that fails.
+   * Records the time up to which all changes are stored, so that a restore can also reach a time
+   * without changes, and can notice a lost file. Returns false if that fails.
    */
   async #saveProgress(running: Running, isLast: boolean): Promise<boolean> {
     const { work, lagMs } = this.#options;

@@ -55,7 +55,8 @@ export class ChangesWriter {
   async add({ revision, changes, atMs, isOld }: Revision): Promise<void> {
     let bytes = 0;
     for (const { key, value } of changes) bytes += changeBytesMin + key.length + value.length;
-    // A change from before the connection has already used up most of its allowed delay.
+    // A change that was made before the stream connected has already used up most of its allowed
+    // delay.
     const waitedMs = isOld ? 0.8 * this.#options.holdMs : 0;
     const sinceMs = this.#options.work.clock.monotonicMs() - waitedMs;
     this.#waiting.push({ revision, changes, atMs, bytes, sinceMs });
@@ -77,7 +78,10 @@ export class ChangesWriter {
     this.#room.resolve();
   }
 
-  /** Throws on errors that a retry cannot fix, or when `giveUp` aborts. That releases `add`. */
+  /**
+   * Throws on errors that a retry cannot fix, or when `giveUp` aborts. A waiting `add` then
+   * returns.
+   */
   run(giveUp: AbortSignal): Promise<void> {
     return this.#writeAll(giveUp).finally(() => this.close());
   }
@@ -108,7 +112,8 @@ export class ChangesWriter {
     const changes = taken.flatMap((one) => one.changes);
     const [first, last] = [taken[0]?.revision ?? 0, taken.at(-1)?.revision ?? 0];
     const leases = new Set(changes.map(({ lease }) => lease).filter((lease) => lease !== 0n));
-    // Users come first, so that a kill leaves no key with older rules than it was written under.
+    // Record the users before the keys, so that a kill never leaves a key stored with older
+    // permissions than it was written under.
     const [leaseTtls] = await Promise.all([ttlsOf(leases), recordAccess(last)]);
     const toMs = taken.at(-1)?.atMs ?? 0;
     const contents = { clusterId, series, first, last, leaseTtls, changes, toMs };

@@ -13,7 +13,7 @@ import { findMembers, type MemberProbe, probeMember, type Source } from '../sour
 /** The number of concurrent lease queries. */
 const leasesAtOnce = 16;
 const leaseMs = 2_000;
-/** Bounds the TTLs that are remembered; it is cleared when full. */
+/** The limit on remembered TTLs. All are forgotten when it is reached. */
 const knownMax = 100_000;
 
 /** Chooses the member that a stream follows: a healthy follower, and another after a failure. */
@@ -46,7 +46,7 @@ export class MemberChoice {
     return formatId(this.#clusterId);
   }
 
-  /** Throws between two members. */
+  /** Throws while the stream is switching members. */
   get followed(): { readonly connection: Connection; readonly member: MemberView } {
     const [connection, member] = [this.#connection, this.#member];
     if (connection === undefined || member === undefined) throw new Error('no member is connected');
@@ -76,7 +76,7 @@ export class MemberChoice {
     this.#connection?.close();
   }
 
-  /** A lease id may mean another lease in another history. */
+  /** Forgets the TTLs, because the same lease id may belong to another lease in another history. */
   forgetLeases(): void {
     this.#known.clear();
   }
@@ -86,7 +86,8 @@ export class MemberChoice {
     this.#connection?.close();
     this.#connection = undefined;
     const { endpoints: given } = await this.#source.session.settings();
-    // The previous member may be frozen, and discovery already waits for it once.
+    // Leave out the previous member, which may be frozen. The discovery asks it anyway, and should
+    // wait for it only once.
     const others = this.#endpoints.filter((endpoint) => bare(endpoint) !== bare(this.#left));
     const asked = others.length > 0 ? others : this.#endpoints;
     const seen = await findMembers(this.#source, asked).catch((error: Error) => {
@@ -108,8 +109,9 @@ export class MemberChoice {
   }
 
   /**
-   * Asks every known endpoint after another cluster has answered, since it may have taken over just
-   * one address. Throws ClusterReplaced if only another cluster serves at the `given` endpoints.
+   * Searches for our cluster at every known endpoint. This is needed after another cluster has
+   * answered, which may have taken over only one address. Throws ClusterReplaced if only another
+   * cluster serves at the `given` endpoints.
    */
   async #findOwn(given: readonly string[]): Promise<ClusterView> {
     const look = (endpoints: readonly string[]): Promise<ClusterView> =>

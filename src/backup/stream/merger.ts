@@ -4,7 +4,7 @@ import type { Work } from '../work/work.ts';
 
 type Part = ChangesContents & { readonly toMs: number };
 
-/** Fewer files are not worth writing again. */
+/** Fewer files than this are not worth merging. */
 const filesMin = 8;
 
 export type MergerOptions = {
@@ -21,7 +21,7 @@ export type MergerOptions = {
  */
 export class Merger {
   readonly #options: MergerOptions;
-  /** Consecutive files, written before. Their size is at most `bytesMax`. */
+  /** Consecutive files that are already written. Their total size is at most `bytesMax`. */
   #parts: Part[] = [];
   #bytes = 0;
   #merging: Promise<void> | undefined;
@@ -44,7 +44,10 @@ export class Merger {
     await this.#merging;
   }
 
-  /** A merge that fails, or finds the last one still running, is made up for by the next. */
+  /**
+   * If a merge fails, or is skipped because the last one is still running, the next merge includes
+   * its files.
+   */
   #merge(): void {
     const whole = this.#parts.reduce((sum, part) => ({
       ...part,

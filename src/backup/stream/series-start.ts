@@ -19,14 +19,14 @@ export type Started = {
   readonly name: string;
   readonly metadata: SeriesMetadata & { readonly history: string };
   readonly position: Position;
-  /** The series has no later time so far. */
+  /** The latest time that the series has so far. */
   readonly fromMs: number;
   readonly marks: readonly Mark[];
   /** No stored backup leads to the position, so the changes are useless until one is saved. */
   readonly needsSnapshot: boolean;
-  /** The history's records of users, those of other series too. */
+  /** All records of users in the history, including those of other series. */
   readonly accessFiles: readonly AccessFile[];
-  /** Whether an earlier stream has stored the position without a check of the users. */
+  /** Whether an earlier stream stored the changes up to the position without checking the users. */
   readonly isUnchecked: boolean;
 };
 
@@ -79,7 +79,10 @@ export async function startSeries(
   return { ...start, name, metadata, position, fromMs: Date.parse(metadata.startedAt) };
 }
 
-/** Where a series ends. Without the key, the last changes cannot be compared with the cluster's. */
+/**
+ * Returns where a series ends. If its files are encrypted, the stream cannot read the last changes
+ * to compare them with the cluster's.
+ */
 async function storedPosition(
   work: Work,
   series: Series | undefined,
@@ -89,13 +92,17 @@ async function storedPosition(
   const isPlain = series.metadata.recipients === undefined;
   const contents = isPlain ? await readChanges(work, { ...file, recipients: [] }) : undefined;
   const changes = contents?.changes.filter(({ modRevision }) => modRevision === file.last);
-  // A late change says nothing about when the stream last kept up, so the metadata has to.
+  // Take the time from the metadata, because a change that arrived late does not show when the
+  // stream last kept up.
   const { completeAt, startedAt } = series.metadata;
   const completeMs = completeAt === startedAt ? undefined : Date.parse(completeAt);
   return { revision: file.last, changes, isStored: true, completeMs };
 }
 
-/** A series has one set of keys, no hole, and no time twice. */
+/**
+ * A series can be resumed only with the same encryption keys, without a gap in its revisions, and
+ * if the clock has not gone back.
+ */
 function canResume({ clock, encryption }: Work, series: Series, revision: number): boolean {
   const keysOf = (keys: readonly string[] = []): string => keys.toSorted().join();
   const end = endOf(series);
@@ -128,7 +135,8 @@ async function createSeries(
       site,
       protections,
     };
-    // The clock may repeat a second, and files of that second may have lost their metadata.
+    // The clock may have been set back to a second that was used before. Files of that second may
+    // exist even if their metadata is lost.
     const isFree = !names.some((one) => one.startsWith(`${name}.`));
     if (isFree && (await store.create(name + seriesSuffix, formatJson(metadata))))
       return { name, metadata };

@@ -13,7 +13,7 @@ import type { ChangeStream } from './change-stream.ts';
 
 /** Listing a bucket costs money, so the interval doubles from the first to the longest. */
 const listEveryMs = { first: 1_000, longest: 60_000 };
-/** A short `--max-lag` shortens the longest interval to this many lags. */
+/** With a short `--max-lag`, the longest interval is this many times the lag. */
 const listEveryLags = 6;
 const idleConnectionMs = 10_000;
 

@@ -1,7 +1,7 @@
 /**
- * Allows one stream per cluster and destination. A second one writes a question into the claim; it
- * refuses to start if the owner answers, and takes over if not. So an idle stream only reads. A
- * brief overlap is harmless, because both write the same changes.
+ * Allows only one stream per cluster and destination. A second stream writes a question into the
+ * claim file. It refuses to start if the owner answers, and takes over otherwise. So an idle stream
+ * only reads its claim. A brief overlap is harmless, because both streams write the same changes.
  */
 import { randomUUID } from 'node:crypto';
 import { identityOf, isRunning, type ProcessIdentity } from '../../base/system/process-identity.ts';
@@ -63,7 +63,7 @@ export class StreamClaim {
     throw new ClaimLost('another stream took over, because this one stalled for too long');
   }
 
-  /** A claim that cannot be removed is a leftover, as after a kill. */
+  /** If the claim cannot be removed, it stays behind as it would after a kill. */
   async release(): Promise<void> {
     this.#stopAnswering();
     await this.#answering;
@@ -79,7 +79,7 @@ export class StreamClaim {
   }
 }
 
-/** Returns the text that the dead stream's claim has now. */
+/** Throws if the claim's stream still runs. Otherwise returns the text that the claim has now. */
 async function assertDead(work: Work, file: string, text: string): Promise<string> {
   const { store, clock, machine, stop, say } = work;
   const found = fieldsIn<Owner>(text);

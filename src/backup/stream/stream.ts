@@ -46,7 +46,7 @@ begins anew.`,
 
 const lagMsMin = 1_000;
 const frozenMsDefault = 3_000;
-/** A new file comes every few seconds, and many files slow listings. */
+/** A stream writes a file every few seconds, and many files make listings slow. */
 const mergeEveryFiles = 64;
 
 async function runStream(call: Call): Promise<void> {
@@ -56,7 +56,7 @@ async function runStream(call: Call): Promise<void> {
   const { store } = await destinationOf(call);
   const status = new StatusServer();
   const source = sourceOf(call);
-  // A frozen member is left soon, unless the flags say that members are slow.
+  // Leave a frozen member quickly, unless `--command-timeout` says that the members are slow.
   const frozenMs = flags.isGiven('command-timeout') ? source.answerMs : frozenMsDefault;
   await doWork(call, store, async (work) => {
     if (mayLackKey(call, work.encryption)) await refuseIfEncrypted(store);
@@ -67,8 +67,9 @@ async function runStream(call: Call): Promise<void> {
 }
 
 /**
- * Each round follows one cluster id, with its own claim. A password is a flag or a variable,
- * so only a restart brings a new one: a stream that is refused stores what it has, and fails.
+ * Each round follows one cluster id, with its own claim. If the password is refused, the stream
+ * stores what it has and fails, because the password is a flag or a variable, and only a restart
+ * brings a new one.
  */
 export async function keepStreaming(
   given: Work,

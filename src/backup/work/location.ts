@@ -41,7 +41,8 @@ export async function locationOf({ args, flags, session }: Call): Promise<Locati
     return { store: await storeAt({ ...url, key: folder.slice(1) }, flags, environment), name };
   }
   refuseOtherUrls(text);
-  // A folder may really have spaces around its name, or a tilde in front.
+  // If a folder has exactly this name, with surrounding spaces or a leading tilde, it is taken
+  // literally.
   const isLiteral = existsSync(split(typed).folder) && split(typed).folder !== './';
   const { folder, name } = onDisk(isLiteral ? typed : pathOf(text, environment['HOME']));
   refuseOtherFlags(flags, `${folder} is a folder`);
@@ -62,7 +63,7 @@ function refuseOtherUrls(text: string): void {
   throw badArguments(`backups are kept in ${locationKinds}, not ${scheme}://`);
 }
 
-/** No shell expands a tilde in quotes, a unit file or a manifest. */
+/** Expands a tilde, because no shell does that in quotes, a unit file or a manifest. */
 function pathOf(text: string, home: string | undefined): string {
   if (text === '-') throw badArguments(`backups are kept in ${locationKinds}, not in a pipe`);
   if (/^~(?:\/|$)/.test(text)) return (home || homedir()) + text.slice(1);

@@ -1,6 +1,7 @@
 /**
  * `restore`, `export`, `import` and `rewind` refuse a prefix that covers two tenants, as `/blue`
- * covers `/blue/a` and `/blueberry/a`. A prefix such as `job-`, with nothing below it, is fine.
+ * covers `/blue/a` and `/blueberry/a`. A prefix such as `job-` is accepted, because it has no keys
+ * below `job-/`.
  */
 import { afterKey, prefixEnd } from '../../base/bytes.ts';
 import { placeUnder, slash } from '../../base/key-prefix.ts';
@@ -29,14 +30,20 @@ export class Neighbours {
     this.#isWatched = !areAllowed && prefix.length > 0 && prefix.at(-1) !== slash;
   }
 
-  /** Throws once it has seen a key below the prefix and a key beside it. */
+  /**
+   * Throws once it has seen both a key below the prefix (`/blue/a`) and a key beside it
+   * (`/blueberry/a`).
+   */
   note(key: Uint8Array): void {
     if (!this.#isWatched) return;
     this.#seen.add(placeUnder(this.#prefix, key));
     if (this.#seen.has('below') && this.#seen.has('beside')) this.found();
   }
 
-  /** Notes the first key of a running cluster before `prefix/`, within it, and after it. */
+  /**
+   * Notes three keys of a running cluster: the first with the prefix, the first below `prefix/`,
+   * and the first after those.
+   */
   async noteCluster(connection: Connection, revision: number): Promise<void> {
     if (!this.#isWatched) return;
     const below = Buffer.concat([this.#prefix, Buffer.of(slash)]);
@@ -48,7 +55,10 @@ export class Neighbours {
     }
   }
 
-  /** For a caller that knows of both kinds of keys. The message names no neighbour. */
+  /**
+   * Throws the refusal, for a caller that has found both kinds of keys. The message does not name
+   * the neighbour.
+   */
   found(): void {
     if (!this.#isWatched) return;
     const below = Buffer.concat([this.#prefix, Buffer.of(slash)]);

@@ -10,13 +10,15 @@ import type { Store } from '../destination/store.ts';
 import { runUntilStopped } from './run-until-stopped.ts';
 import { DiskScratch, type Scratch } from './scratch.ts';
 
-/** All that a command takes from outside, besides the cluster. test/sim/backup replaces it. */
+/**
+ * Everything that a command takes from outside, except the cluster. test/sim/backup replaces it.
+ */
 export type Work = {
   readonly store: Store;
   readonly encryption: Encryption;
   readonly scratch: Scratch;
   readonly clock: Clock;
-  /** Names the set of processes whose ids this one can see. */
+  /** Identifies the machine, that is, the set of processes whose ids this process can see. */
   readonly machine: string;
   /** Where the cluster runs (base/reports/backup-site.ts). */
   readonly site?: string | undefined;
