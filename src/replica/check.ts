@@ -10,7 +10,7 @@ import { requireSameUsers } from './users.ts';
 /** A promotion relies on a comparison of the hashes for this long. */
 const checkedMsMax = 3_600_000;
 const catchUpStepMs = 20;
-/** A follower that runs replays something within this time, even after a failover. */
+/** A running follower replays something within this time, even after a failover. */
 const stuckMs = 10_000;
 
 /** Throws a Refusal unless hashes, leases and users are equal. It may be repeated at any time. */
@@ -33,7 +33,10 @@ export async function check(sides: Sides, acknowledgedUsers: string) {
   }
 }
 
-/** Since the comparison, only a follower would have noticed that the source was restored. */
+/**
+ * Whether the last comparison still counts. That needs a running follower, because nothing else
+ * would have noticed that the source was restored since.
+ */
 export function isChecked(record: ReplicaRecord, nowMs: number): boolean {
   const ageMs = Math.abs(nowMs - (record.verified?.atMs ?? Number.NEGATIVE_INFINITY));
   return ageMs <= checkedMsMax && whyNotFollowing(record, nowMs) === undefined;
@@ -57,7 +60,7 @@ export function requireNotStopped({ stop }: ReplicaRecord): void {
   if (stop !== undefined) throw new Refusal('Stopped', stopText(stop));
 }
 
-/** Waits for a follower. */
+/** Waits until a follower has brought the replica to this revision. */
 export async function catchUp({ replica, clock, stop }: Sides, revision: number): Promise<void> {
   let [at, movedMs] = [0, 0];
   for (await replica.refresh(); replica.revision < revision; await replica.refresh()) {

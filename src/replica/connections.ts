@@ -71,12 +71,15 @@ async function sourceSettings({ flags, session }: Call): Promise<ConnectionSetti
   if (path === '') return await session.settings();
   if (flags.isGiven('password')) throw badArguments('give --password or --password-file, not both');
   const login = loginFrom(flags.text('user') || 'root', path);
-  // The session would ask for a password that it does not have.
+  // Give the session the password as a flag too, or it would prompt for one.
   for (const flag of globalFlags) if (flag.name === 'password') flags.assume(flag, login.password);
   return { ...(await session.settings()), login };
 }
 
-/** A mounted Secret may have any of these keys, and its pod's flags cannot tell which. */
+/**
+ * Sets the TLS flags from the files in `--tls-dir`. A mounted Secret may have any of these keys,
+ * and the author of the pod's flags cannot know which.
+ */
 function assumeTlsFiles(flags: Call['flags']): void {
   const folder = flags.text('tls-dir');
   if (folder === '') return;
@@ -98,7 +101,8 @@ export async function openReplica(call: Call, { serializable = false } = {}): Pr
       ...settings,
       ...(login && { login, token: undefined }),
       endpoints: endpoints.map((one) => one.trim()),
-      // The source gets no such agent: its credentials are copies that only a person renews.
+      // With this user agent, members leave a client out of their clients at risk. The source gets
+      // no such agent, because its credentials are copies that only a person renews.
       userAgent: ownUserAgent,
       tls: readOtherTls(flags, 'replica-') ?? settings.tls,
       sendBytesMax: limits.replay.bytesMax + limits.requestOverheadBytes,

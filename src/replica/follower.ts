@@ -1,6 +1,6 @@
 /**
- * Replays the source's changes on the replica. It keeps nothing: its position is the replica's
- * revision, so it may be killed at any line, and two may run at once.
+ * Replays the source's changes on the replica. The follower has no state of its own, because its
+ * position is the replica's revision. So it may be killed at any point, and two may run at once.
  */
 
 import type { Mark } from '../backup/destination/record.ts';
@@ -26,10 +26,16 @@ const retryMs = 250;
 const reachStepMs = 10;
 /** The follower leaves a member of the source that does not answer for this long. */
 const frozenMs = 3_000;
-/** With `stepBytes` for each, a batch has at most half of the steps that one call may have. */
+/**
+ * Each step counts as at least `stepBytes`, so a batch has at most half the steps that one call
+ * allows.
+ */
 const batchBytesMax = 1024 * 1024;
 const stepBytes = (2 * batchBytesMax) / limits.replay.stepsMax;
-/** Go etcd reads the whole backlog again for every 1,000 revisions that it sends. */
+/**
+ * Beyond this backlog, a new seed is advised. Go etcd reads the whole backlog again for every 1,000
+ * revisions that it sends.
+ */
 const behindAdvisedMax = 100_000;
 
 const jobs = {
@@ -45,14 +51,20 @@ export class Follower {
   readonly #ended = new AbortController();
   readonly #over: AbortSignal;
   readonly #upkeep: Upkeep;
-  /** The connection that the feed reads from, once its history is known to be the replica's. */
+  /**
+   * The connection that the feed reads from. It is set once the source's history is known to match
+   * the replica's.
+   */
   #source: Connection | undefined;
   /** The refusal of the next revision, while the replica has no room for it. */
   #noSpace: Error | undefined;
   /** When the replica last had every change, by both clocks. */
   #complete: { readonly wallMs: number; readonly monotonicMs: number } | undefined;
   readonly #seen = { sourceRevision: 0, sourceBytes: 0, mark: '' };
-  /** By job. A cause comes before its effects: the upkeep also fails while a side is down. */
+  /**
+   * The current problem of each job. The first is reported, so causes come before effects: the
+   * upkeep also fails while either side is down.
+   */
   readonly #problems = new Map<string, Problem | undefined>([
     [jobs.source, undefined],
     [jobs.replay, undefined],
@@ -64,22 +76,26 @@ export class Follower {
     this.#upkeep = new Upkeep(sides, (revision) => this.#reach(revision));
   }
 
-  /** Why it cannot go on for now; empty while it can. */
+  /** Why the follower cannot go on for now; empty while it can. */
   get problem(): string {
     return this.trouble.problem;
   }
 
-  /** The same, with its code. */
+  /** The same problem, with its reason code. */
   get trouble(): Problem {
     return [...this.#problems.values()].find(Boolean) ?? { problem: '', problemReason: '' };
   }
 
-  /** Returns when it is told to stop, or the replica has stopped or was promoted. Retries all else. */
+  /**
+   * Returns when it is told to stop, or when the replica has stopped or was promoted. Every other
+   * failure is retried.
+   */
   async run(): Promise<void> {
     await Promise.all([
       this.#repeat(jobs.source, retryMs, () => this.#follow()),
       this.#repeat(jobs.report, turnMs, () => this.#report()),
-      // The upkeep's connection is closed whenever the feed changes members: one failure is normal.
+      // One failure is not reported, because the upkeep's connection is closed whenever the feed
+      // changes members.
       ...this.#upkeep.steps.map(({ job, turn }) =>
         this.#repeat(job, turnMs, async () => this.#source && turn(this.#source), 1),
       ),
@@ -119,7 +135,10 @@ export class Follower {
     await replica.replay([{ report: { ...this.#seen, ...this.#times(), ...users, ...problem } }]);
   }
 
-  /** The wall clock may be set back, and the monotonic one stands still while a machine sleeps. */
+  /**
+   * Takes the earlier time that the two clocks give, because the wall clock may be set back, and
+   * the monotonic clock stands still while a machine sleeps.
+   */
   #times(): { readonly atMs: number; readonly completeMs: number } {
     const { clock } = this.#sides;
     const atMs = clock.wallMs();
@@ -168,7 +187,8 @@ export class Follower {
       const stop = stopFor(error, replica.revision);
       // Another follower may still be replaying what it received before the compaction.
       if (stop.reason === 'Gap') await clock.after(turnMs, this.#over);
-      // The report has the source's revision, which a forced promotion must pass.
+      // Report before stopping, because a forced promotion must bump the revision beyond the
+      // source's revision in that report.
       await this.#report();
       await replica.replay([{ stop }]);
     } finally {
@@ -180,7 +200,8 @@ export class Follower {
 
   async #recognise(members: MemberChoice, connection: Connection, revision: number) {
     const { replica, say } = this.#sides;
-    // The mark must be older than the probe, and another follower may report one meanwhile.
+    // Read the mark before the probe. It must be older than the probe, and another follower may
+    // report a newer mark meanwhile.
     const mark = this.#seen.mark || replica.record.report?.mark;
     const seen = await members.probeMember(connection);
     this.#seen.sourceRevision = seen.revision;
@@ -223,7 +244,7 @@ export class Follower {
     const { replica } = this.#sides;
     const step = await shortestStep(replica, next);
     if (wholeBytes(step) <= limits.replay.bytesMax) return step;
-    // Another follower may have replayed it while its keys were counted.
+    // Another follower may have replayed this revision while its keys were counted.
     await replica.refresh();
     if (replica.revision >= next.revision) return { revision: next.revision };
     const sizes = `${humanBytes(wholeBytes(step))}, more than ${humanBytes(limits.replay.bytesMax)}`;
@@ -256,7 +277,7 @@ export class Follower {
 
 type Problem = { readonly problem: string; readonly problemReason: string };
 
-/** The operator chooses its remedy by the code. */
+/** The operator chooses its remedy by `problemReason`. */
 function problemOf(job: string, error: unknown): Problem {
   if (error instanceof Refusal) return { problem: error.message, problemReason: error.reason };
   const isLogin = job === jobs.source && mentions(error, 'AuthFailed', 'PermissionDenied');
@@ -264,7 +285,7 @@ function problemOf(job: string, error: unknown): Problem {
   return { problem, problemReason: isLogin ? 'LoginRefused' : '' };
 }
 
-/** Throws the error again unless it is final. */
+/** Returns why the replica must stop for good. Rethrows the error if a retry may help. */
 function stopFor(error: unknown, revision: number): StopInit {
   if (error instanceof TooLarge) return { reason: 'TooLarge', message: error.message };
   if (!(error instanceof SeriesEnded)) throw error;

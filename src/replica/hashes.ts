@@ -1,4 +1,7 @@
-/** Compares the replica with its source by HashKV. Two hashes compare only after the same compaction. */
+/**
+ * Compares the replica with its source by HashKV. Two hashes are comparable only if both sides have
+ * the same compacted revision.
+ */
 import { deadlineOf, hashDeadlineOf, refusedOnly } from '../backup/source/source.ts';
 import { hasEtcdError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
@@ -16,8 +19,8 @@ export type Verdict = {
 };
 
 /**
- * Compares the hashes that both sides kept of a compaction before their latest. Neither reads its
- * keys for that: a member that has no such hash refuses the revision as compacted.
+ * Compares the hashes that both sides have kept from an earlier compaction. Neither side reads its
+ * keys for this, because a member without such a hash refuses the revision as compacted.
  */
 export async function compareKept(
   { source, replica }: Sides,
@@ -34,8 +37,8 @@ export async function compareKept(
 }
 
 /**
- * Hashes all keys on both sides, and a Go member applies no writes meanwhile. `different` is a
- * proof, also while the source takes writes and compacts.
+ * Hashes all keys on both sides. A Go member applies no writes meanwhile. The verdict `different`
+ * is certain, even while the source takes writes and compacts.
  */
 export async function compareAll(
   { source, replica }: Sides,
@@ -44,14 +47,15 @@ export async function compareAll(
 ): Promise<Verdict> {
   const deadline = hashDeadlineOf(source, replica.storeBytes);
   const theirs = await connection.call(methods.Maintenance.HashKV, { revision: 0 }, deadline);
-  // The connection may have been made again, with whatever has taken over the address.
+  // The client may have reconnected to another cluster that has taken over the address.
   requireSource(replica.record, formatId(theirs.header?.clusterId ?? 0n));
   const { compactRevision } = theirs;
   const revision = revisionOf(theirs);
   await reach(revision);
   if (compactRevision > replica.compactRevision)
     await replica.replay([{ compaction: { revision: compactRevision } }]);
-  // Asked for the compacted revision by its number, a member gives the hash of that compaction.
+  // Ask for 0 in that case. Asked for its compacted revision by number, a member returns the hash
+  // that it kept from that compaction.
   const ours = await replica.hash(revision === compactRevision ? 0 : revision).catch(refusedOnly);
   const unverified = (why: string): Verdict => ({ kind: 'unverified', revision, why });
   if (ours === undefined || revisionOf(ours) !== revision)
@@ -66,14 +70,16 @@ export async function compareAll(
   );
 }
 
-/** False also if that revision has been compacted. */
+/**
+ * Whether the side has a live key at the revision. Also false if that revision has been compacted.
+ */
 async function showsKey(side: Connection, revision: number, deadline: number): Promise<boolean> {
   const all = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), countOnly: true };
   const asking = side.call(methods.KV.Range, { ...all, revision, serializable: true }, deadline);
   return ((await asking.catch(refusedOnly))?.count ?? 0) > 0;
 }
 
-/** Before 3.6, only the header tells it. */
+/** Before etcd 3.6, only the header has the revision of the hash. */
 function revisionOf({ hashRevision, header }: HashKVResponse): number {
   return hashRevision || (header?.revision ?? 0);
 }
@@ -89,8 +95,9 @@ function judge(revision: number, theirs: HashKVResponse, ours: HashKVResponse): 
 }
 
 /**
- * Finds the source's compacted revision, if it is beyond `known`. No call tells it cheaply, but a
- * read of an earlier revision fails. A compaction during the search makes the result too low.
+ * Finds the source's compacted revision, if it is beyond `known`. No call returns it cheaply, so
+ * this is a binary search for the first revision that can be read. A compaction during the search
+ * makes the result too low.
  */
 export async function laterCompaction(
   { source }: Sides,

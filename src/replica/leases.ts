@@ -10,7 +10,10 @@ import type { Sides } from './sides.ts';
 export type Reach = (revision: number) => Promise<void>;
 
 type Options = {
-  /** Also asks for the TTLs that the replica knows. A lease without keys may have a new one. */
+  /**
+   * Also asks for the TTLs that the replica already knows, because a lease without keys may have
+   * been granted again with another TTL.
+   */
   readonly asksAll?: boolean;
   /** These steps go with each replay. */
   readonly alongside?: readonly StepInit[];
@@ -33,8 +36,9 @@ export class LeaseCopy {
   async update(source: Connection, reach: Reach): Promise<ReadonlySet<bigint>> {
     const { replica } = this.#sides;
     const { asksAll = false, alongside = [] } = this.#options;
-    // The replica is listed first: a later list could have a lease that another follower has just
-    // copied, which is missing from the source's list because it is newer, and has not ended.
+    // List the replica's leases before the source's. In the other order, another follower could
+    // copy a new lease in between. That lease would be missing from the source's list, and would be
+    // taken for ended.
     const { revision, ids: unsure } = await replica.unsureLeases();
     const ours = await this.#list(replica.connection);
     const theirs = await this.#currentList(source);
@@ -44,13 +48,16 @@ export class LeaseCopy {
       const some = due.splice(0, leasesPerStep);
       const granted = await this.#withTtls(source, some);
       await replica.replay([...alongside, { leases: { granted, revision } }]);
-      // The others have ended since the list, and would keep their provisional TTL.
+      // Drop the leases that have ended since the list. The replica would keep them with their
+      // provisional TTL.
       for (const id of some) theirs.ids.delete(id);
       for (const { ID } of granted) theirs.ids.add(ID);
-      // A check may have overtaken this copy, whose questions would then run into the pause.
+      // Skip the leases that a check has copied meanwhile, so that these queries do not run into
+      // the pause of a switchover.
       if (due.length > 0 && !asksAll) due = dueOf(due, (await replica.unsureLeases()).ids);
     }
-    // Until then, a revision that is still on its way may use a lease that has since ended.
+    // Wait before ending leases, because a revision that is still on its way may use a lease that
+    // has since ended.
     await reach(theirs.revision);
     const ended = [...ours.ids].filter((id) => !theirs.ids.has(id));
     for (const endedLeases of inParts(ended, leasesPerStep))
@@ -58,7 +65,10 @@ export class LeaseCopy {
     return theirs.ids;
   }
 
-  /** A member lists its leases however far behind it is, so it first answers a linearizable read. */
+  /**
+   * A lagging member would list outdated leases, so the member must first answer a linearizable
+   * read.
+   */
   async #currentList(source: Connection) {
     const current = await currentHeader(source, this.#sides.source.answerMs);
     const list = await this.#list(source);

@@ -45,7 +45,7 @@ export async function serveOperator(call: Call, given: Seeding): Promise<void> {
   process.stdin.destroy();
 }
 
-/** Returns the function that ends it. */
+/** Serves the status, and returns a function that stops doing so. */
 async function startReporting({ flags }: Call, { clock }: Seeding, text: () => string) {
   const [address, file] = [flags.text('listen-status'), flags.text('status-file')];
   const server = createServer(({ url }, response) => {
@@ -66,14 +66,15 @@ async function startReporting({ flags }: Call, { clock }: Seeding, text: () => s
   };
 }
 
-/** Returns once the replica has stopped. It may be promoted by force afterwards. */
+/** Returns if the replica has stopped. It may still be promoted by force afterwards. */
 async function serveReplica(call: Call, work: Seeding, state: State): Promise<void> {
   const replica = await openReplica(call, { serializable: true });
   const sides = { ...work, replica };
   const ended = new AbortController();
   try {
     state.report = { ...state.report, problem: '' };
-    // The source of a stopped replica is the most likely one to be ahead of a forced promotion.
+    // Answer even for a stopped replica, whose source is especially likely to have writes that a
+    // forced promotion would lose.
     if (replica.hasEnded) await answerRequest(sides);
     else {
       state.follower = new Follower(sides);
@@ -90,12 +91,15 @@ async function serveReplica(call: Call, work: Seeding, state: State): Promise<vo
   }
   if (replica.record.promotion === undefined) return;
   work.say(`the replica was ${promotionText(replica.record)}`);
-  // A call to a source that is gone would hold the stop up until its deadline.
+  // A call to a source that is gone would delay the shutdown until the call's deadline.
   work.stop.addEventListener('abort', () => call.session.close());
   await watchFormerSource(sides, replica.record.promotion, state);
 }
 
-/** Asks often, so that no compaction hides a write. A source that does not answer counts as gone. */
+/**
+ * Checks the former source for writes, often enough that no compaction hides one. A source that
+ * does not answer counts as gone.
+ */
 async function watchFormerSource(
   sides: Sides,
   { revision, isForced }: Promotion,

@@ -1,6 +1,6 @@
 /**
- * A promotion is one log entry, and all before it only reads or can be repeated. So after a crash
- * or a lost answer the command is simply run again.
+ * A promotion is one log entry, and every step before it either only reads or can be repeated. So
+ * after a crash or a lost answer, the command is simply run again.
  */
 import { plural } from '../base/text/plural.ts';
 import { CallError } from '../client/call-error.ts';
@@ -38,14 +38,17 @@ export type Planned = {
 };
 
 export const quietMsDefault = 1_000;
-/** A promotion that is killed holds the followers up for this long. */
+/**
+ * A hold stops the followers from replaying. If the promotion is killed, the hold expires after
+ * this time.
+ */
 const hold = { hold: { ms: 5_000 } };
 const release = { hold: { ms: 0 } };
 /** An attempt fails if a slow member lets a follower's step through after the hold has begun. */
 const attemptsMax = 3;
 /** A forced promotion waits this long for the source. */
 const lookMs = 2_000;
-/** A source that has answered is not lost, so it gets longer to send its changes. */
+/** A source that has answered is not lost, so it gets more time to send its changes. */
 const readMsDefault = 30_000;
 
 /** Promotes the replica if it equals a source that takes no writes. Throws a Refusal otherwise. */
@@ -64,7 +67,8 @@ export async function promotePlanned(sides: Sides, planned: Planned): Promise<vo
   try {
     if (!isChecked(replica.record, clock.wallMs())) {
       say('comparing the hashes first. A check before the switch makes the pause shorter');
-      // The hash would stall the clients of a source that is still in use.
+      // Check for writes first, because the hash would stall the clients of a source that is still
+      // in use.
       await quietFor(planned.quietMs / 2);
       await pause.requireNoWrites();
       await requireSameHash(sides, connection);
@@ -78,7 +82,9 @@ export async function promotePlanned(sides: Sides, planned: Planned): Promise<vo
   }
 }
 
-/** The time in which clients are cut off from the source, and its leases go on expiring. */
+/**
+ * The pause of a switchover: clients are cut off from the source, but its leases go on expiring.
+ */
 class Pause {
   readonly #sides: Sides;
   readonly #connection: Connection;
@@ -104,13 +110,15 @@ class Pause {
   }
 
   /**
-   * The replica is promoted at the revision at which it is held. The source's list is later, so it
-   * lacks every lease that had expired by then. A lease that expires later keeps its keys.
+   * The replica is promoted at the revision at which it is held. The source's leases are listed
+   * after that, so the list lacks every lease that had expired by that revision. A lease that
+   * expires after that revision is kept on the replica, with its keys.
    */
   async #attempt({ acknowledgedUsers, requestId }: Planned): Promise<void> {
     const sides = this.#sides;
     const { replica, clock } = sides;
-    // A follower's steps that were already on their way are logged between these two.
+    // Hold twice. A follower's steps that were already on their way are logged between the two
+    // entries, so the second answer has the final revision.
     await replica.replay([hold]);
     await replica.replay([hold]);
     if (replica.record.promotion !== undefined) return;
@@ -145,7 +153,7 @@ class Pause {
       throw new Refusal('Unverified', 'the source has just compacted its changes: promote again');
   }
 
-  /** A write may have come between the last look and the promotion. */
+  /** A write may have come between the last check and the promotion. */
   async warnOfLateWrites(): Promise<void> {
     await this.#read().catch(() => {});
     const warning = lateWritesText(this.#changes);
@@ -171,9 +179,10 @@ function hasChanged(error: unknown): boolean {
 }
 
 /**
- * Throws a Refusal if the source answers within two seconds, and has changes that the replica lacks
- * and that do not prove to be expiries by `readMs` from now. A source that refuses the credentials
- * answers too. That also stops a follower, so the replica is likely to be behind just then.
+ * Guards a forced promotion. Throws a Refusal if the source answers within two seconds and has
+ * changes that the replica lacks, unless those changes prove to be lease expiries within `readMs`.
+ * A source that refuses the credentials is refused too. Wrong credentials also stop the follower,
+ * so the replica is then likely to be behind.
  */
 export async function requireNoLoss(sides: Sides, readMs = readMsDefault): Promise<void> {
   const { replica, clock, stop, say } = sides;

@@ -214,7 +214,7 @@ async function working(call: Call, run: (work: Seeding) => Promise<void>): Promi
   });
 }
 
-/** Without --endpoints, the source is where it was at the seed. */
+/** Without --endpoints, the source's endpoints are those that were recorded at the seed. */
 async function sidesOf(call: Call, work: Seeding, replica: Replica): Promise<Sides> {
   return { ...work, replica, source: await sourceFor(call, replica.record.sourceEndpoints) };
 }
@@ -249,7 +249,8 @@ async function runTrial(call: Call, work: Seeding): Promise<void> {
       work.say(`  to read:   etcdctl --endpoints=${url}${tls} get --consistency=s --prefix ''`);
       work.say(`  to check:  etcd-ts replica status${flags}, with the source's credentials`);
     }
-    // Its data stays readable after a stop, and it serves after a promotion.
+    // Keep the member running: its data stays readable after the replica has stopped, and it serves
+    // after a promotion.
     await runFollower(await sidesOf(call, work, replica), call, 5_000).catch((error: unknown) => {
       if (!(error instanceof Refusal)) throw error;
       work.say(error.message);
@@ -309,7 +310,10 @@ async function runPromote(call: Call, work: Seeding): Promise<void> {
   work.say('Now point the clients at it, and stop the source.');
 }
 
-/** Only the source's failures have this exit code here. */
+/**
+ * Adds advice if the source did not answer. Here, only the source's failures have the exit code
+ * `badConnection`.
+ */
 function adviseOnSilence(error: unknown): never {
   const isUnreached = error instanceof Failure && error.exitCode === exitCodes.badConnection;
   if (!isUnreached || isRefusedBySource(error)) throw error;

@@ -7,8 +7,8 @@ import { Refusal, type Sides } from './sides.ts';
 const lookMs = 100;
 const retryMs = 500;
 /**
- * The follower's own calls refresh the record with each revision, but only once a second when the
- * clients are cut off. So for this long after the last revision the record is read at each look.
+ * The follower's own calls refresh the record with each revision, but only once a second while the
+ * clients are cut off. So for this long after the last revision, the record is read every `lookMs`.
  */
 const pauseMsMax = 30_000;
 
@@ -40,7 +40,7 @@ export async function answerRequest(sides: Sides, last?: PromotionRequest) {
   return refusal;
 }
 
-/** Resolves to the refusal, if there is one. */
+/** Tries the promotion, and resolves to the refusal if there is one. */
 async function attempt(sides: Sides, request: PromotionRequest) {
   const { id: requestId, acknowledgedUsers } = request;
   const kind = request.isForced ? 'forced' : 'planned';

@@ -6,18 +6,18 @@ import { methods } from '../proto/generated/descriptors.ts';
 import type { RevisionInit } from '../proto/generated/replicapb.ts';
 import type { Replica } from './sides.ts';
 
-/** From this many deletions on, a short form is worth two reads. */
+/** From this many deletions on, it is worth two reads to find a shorter form of the step. */
 const manyDeletions = 1_000;
 /** The tags, lengths and numbers of an encoded change are at most this. */
 const changeOverheadBytes = 48;
-/** Above this size, a range beside the list is worth the reads that find it. */
+/** Above this size, it is worth more reads to replace even a part of the list by a range. */
 const listBytesUsualMax = 16 * 1024 * 1024;
 
 export function wholeStep({ revision, atMs, changes }: Revision): RevisionInit {
   return { revision, atMs, changes };
 }
 
-/** At least the size of the changes in a step. */
+/** An upper bound for the encoded size of the changes in a step. */
 export function wholeBytes({ changes }: Pick<Revision, 'changes'>): number {
   let bytes = 0;
   for (const { key, value, isDeleted } of changes)
@@ -32,8 +32,9 @@ export function mayBeShort({ changes }: Revision): boolean {
 type Step = RevisionInit & Pick<Revision, 'changes'>;
 
 /**
- * Names many deletions as a range or a lease, if that has exactly their keys in their order. The
- * replica must be at the revision before. Listing every key would hold up its log for seconds.
+ * Replaces many deletions by one range or one lease, if that has exactly the same keys in the same
+ * order. Listing every key would block the replica's log for seconds. The replica must be at the
+ * preceding revision.
  */
 export async function shortestStep(replica: Replica, next: Revision): Promise<Step> {
   const { revision, atMs, changes } = next;
@@ -56,7 +57,8 @@ export async function shortestStep(replica: Replica, next: Revision): Promise<St
   const lease = kvs[0]?.lease ?? 0n;
   if (keys.length === changes.length && lease !== 0n && (await hasExactly(replica, lease, keys)))
     return { revision, atMs, revokedLease: lease, changes: [] };
-  // Keys that stay lie between two of the deleted ranges, so this finds the end of the first one.
+  // The revision deletes several ranges, with surviving keys between them. Search for the end of
+  // the first range.
   let [exact, tooWide] = [0, isLong ? keys.length : 0];
   while (tooWide - exact > 1) {
     const middle = Math.floor((exact + tooWide) / 2);
@@ -67,9 +69,10 @@ export async function shortestStep(replica: Replica, next: Revision): Promise<St
 }
 
 /**
- * The keys that the revision deletes first, in ascending order. A range can stand only for those,
- * because members apply it before the listed changes, and the order is part of the hash. They
- * check those changes against the keys as they were, so none of these keys may be put again.
+ * Returns the deletions at the start of the revision, as long as their keys ascend. Only those can
+ * be replaced by a range, because members apply the range before the listed changes, and the order
+ * is part of the hash. The list ends before a key that the revision puts again, because members
+ * check the listed changes against the keys as they were before the range was deleted.
  */
 function leadingDeletions({ changes }: Revision): readonly Uint8Array[] {
   const puts = changes.filter(({ isDeleted }) => !isDeleted);
@@ -94,7 +97,10 @@ async function hasExactly(replica: Replica, ID: bigint, keys: readonly Uint8Arra
   );
 }
 
-/** Whether the replica has the last change of a revision that it has already replayed. */
+/**
+ * Whether the replica agrees with the source on the last change of a revision that it has already
+ * replayed.
+ */
 export async function hasSameEnd(
   replica: Replica,
   { revision, changes }: Revision,

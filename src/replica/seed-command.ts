@@ -8,7 +8,10 @@ import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-fold
 import { formatId } from '../proto/ids.ts';
 import { NoRoom, newMemberOf, type Seeding, seed, type WantedMember } from './seed.ts';
 
-/** `working` connects to the source, which a skipped seed must not need. */
+/**
+ * `working` connects to the source. It is not called for a skipped seed, which must work without
+ * the source.
+ */
 export async function runSeed(
   call: Call,
   working: (run: (work: Seeding) => Promise<void>) => Promise<void>,

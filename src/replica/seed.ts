@@ -40,19 +40,25 @@ export type WantedMember = {
   readonly walDir: string;
   readonly name: string;
   readonly peerUrls: string;
-  /** Empty for a random one, which gives every seed a new cluster id. */
+  /** If empty, a random token is used, which gives every seed a new cluster id. */
   readonly token: string;
   readonly quotaBytes: number;
   readonly rootPasswordFile: string;
-  /** The ID of a cluster that stops for this seed, and so cannot be behind the source. */
+  /**
+   * The ID of the cluster that this seed replaces. It is stopped for the seed, so the source must
+   * be neither that cluster nor its replica.
+   */
   readonly replaces?: string;
-  /** Whether the replica's operator could not log in to a copy of the source's users. */
+  /**
+   * Refuse a source with authentication, because the operator could not log in to a copy of its
+   * users.
+   */
   readonly refusesAuthentication?: boolean;
 };
 
 export type Seeding = Omit<Sides, 'replica'> & { readonly progress: Progress };
 
-/** A crash leaves no member: the directory gets its name last. */
+/** A crash leaves no partial member, because the data directory is renamed into place last. */
 export async function seed(work: Seeding, wanted: WantedMember): Promise<Result> {
   const { source, say } = work;
   const view = await findMembers(source).catch((error: unknown) => failAtSource(source, error));
@@ -93,7 +99,10 @@ export async function seed(work: Seeding, wanted: WantedMember): Promise<Result>
   }
 }
 
-/** A follower may use any of them, whichever member the snapshot comes from. */
+/**
+ * Checks all given endpoints, because a follower may use any of them, whichever member the snapshot
+ * comes from.
+ */
 async function requireFitEndpoints(source: Source, { members }: ClusterView): Promise<void> {
   const { endpoints } = await source.session.settings();
   const check = async ({ endpoint }: MemberView): Promise<void> => {
@@ -118,7 +127,8 @@ async function requireFitting({ source }: Seeding, view: ClusterView, wanted: Wa
   const origins = [view.clusterId, ...(view.replica ? [view.replica.sourceId] : [])];
   if (origins.map(formatId).includes(wanted.replaces ?? '')) {
     const what = `the source is cluster ${wanted.replaces}, which this seed replaces, or its replica`;
-    // With this exit code a trial is not retried. It would pass after any later promotion.
+    // This exit code stops the trial from being retried. A retry would pass after any later
+    // promotion of the source.
     throw badArguments(`${what}: correct the endpoints, or withdraw the request`);
   }
   if (!wanted.refusesAuthentication) return;
@@ -145,11 +155,13 @@ async function download(
   const { source, clock, stop, progress } = work;
   const connection = await source.session.connect([member.endpoint]);
   try {
-    // Both come before the snapshot, so that a change in between counts as a later one.
+    // Read the users and the time before the snapshot, so that a change in between counts as made
+    // after the seed.
     const users = await usersFingerprint(source, connection);
     const seededMs = clock.wallMs();
     const { mark, revision, isCurrent } = await probeMember(source, connection, view.members);
-    // The probe does not tell a refused read from an unanswered one.
+    // The probe does not say whether its read was refused or unanswered, so repeat the read for its
+    // error.
     if (!isCurrent) await currentRevision(connection, source.answerMs).catch(noQuorum);
     const snapshot = await openBare({ source, connection, member, stop });
     progress.begin('downloading the snapshot', snapshot.bytes, 'bytes');

@@ -47,7 +47,8 @@ export async function reachSource({ source, replica }: Sides) {
   const { record, revision: replayed } = replica;
   const connection = await source.session.connect();
   try {
-    // Both are sent at once. Status needs no quorum, so it names another cluster in any state.
+    // Both calls are sent at once. Status needs no quorum, so it reveals another cluster even if
+    // that cluster is down.
     const reading = currentRevision(connection, source.answerMs);
     reading.catch(() => {});
     const { header } = await connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
@@ -74,7 +75,10 @@ export function failureAt(side: string, endpoints: readonly string[], error: unk
   return new Failure(exitCodes.badConnection, message, true, cause);
 }
 
-/** A call that never got a connection says only that its time is over. Its hint has the cause. */
+/**
+ * Adds the error's hint to its message. A call that never got a connection reports only a timeout,
+ * and the hint has the cause.
+ */
 export function withHint(error: unknown): string {
   const cause = error instanceof Failure ? error.cause : error;
   const hint = cause instanceof CallError ? cause.hint?.replaceAll('\n', '; ') : undefined;
@@ -126,7 +130,7 @@ export class Replica {
     return deadlineOf(this.#times);
   }
 
-  /** True once no step applies any more. */
+  /** True once the replica has stopped or was promoted, after which it applies no steps. */
   get hasEnded(): boolean {
     return (this.record.promotion ?? this.record.stop) !== undefined;
   }

@@ -1,13 +1,17 @@
 /**
- * A replica needs each connection to end at one member of etcd: a lease list or a hash means
- * something only beside that member's other answers. A balancer of connections gives that.
+ * Each connection of a replica must reach a single member of etcd, because a lease list or a hash
+ * is meaningful only together with the same member's other answers. A balancer of TCP connections
+ * is fine; a proxy that balances calls is not.
  */
 import { deadlineOf, type Source } from '../backup/source/source.ts';
 import type { Connection } from '../client/connection.ts';
 import { methods } from '../proto/generated/descriptors.ts';
 import { Refusal } from './sides.ts';
 
-/** A balancer that draws one of two members at random passes once in 32,768 times. */
+/**
+ * With this many calls, a proxy that picks one of two members at random goes unnoticed once in
+ * 32,768 times.
+ */
 const callsAtOnce = 16;
 const advice = "Use the members' own client URLs, or a balancer of TCP connections";
 
@@ -28,14 +32,15 @@ export async function requireOneMember(source: Source, connection: Connection): 
       "the source is not etcd, because it has no member ID. kine, as in k3s, has neither etcd's " +
         'snapshots nor its hashes, so it cannot have a replica',
     );
-  // It lists itself as the only member, without an ID.
+  // grpc-proxy lists itself as the only member, without an ID.
   if (members.some(({ ID }) => ID === 0n))
     throw new Refusal(
       'UnfitSource',
       "the source's endpoint is etcd's grpc-proxy, which answers reads from a cache and hides a " +
         `watch's progress, so a replica would miss compactions. ${advice}`,
     );
-  // A connection that broke during the first calls may have reached another member since.
+  // Ask again before refusing, because the connection may have broken during the first calls and
+  // reached another member.
   if (ids.size > 1 && (await memberIds()).size > 1)
     throw new Refusal(
       'UnfitSource',

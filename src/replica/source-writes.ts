@@ -12,7 +12,10 @@ import type { WatchResponse } from '../proto/generated/etcdserverpb.ts';
 import type { Event } from '../proto/generated/mvccpb.ts';
 import { reachSource, type Sides } from './sides.ts';
 
-/** A put, or the deletion of a key without a lease. A watch shows any other deletion like an expiry. */
+/**
+ * A put, or the deletion of a key without a lease. In a watch, the deletion of a key with a lease
+ * looks like an expiry.
+ */
 export type Write = {
   readonly revision: number;
   readonly key: string;
@@ -28,7 +31,7 @@ const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 export class SourceWrites {
   /** The source has been read up to here. */
   revision: number;
-  /** The first of them. */
+  /** The first `writesMax` writes. */
   readonly writes: Write[] = [];
   /** The source has compacted changes that were never read. */
   isUnknown = false;
@@ -85,7 +88,7 @@ export class SourceWrites {
     return watch;
   }
 
-  /** Undefined if nothing comes in time. */
+  /** Returns the next response, or undefined if nothing comes in time. */
   async #next(): Promise<WatchResponse | undefined> {
     const { responses } = await this.#watch;
     const answered = new AbortController();
@@ -95,7 +98,10 @@ export class SourceWrites {
     return next?.value;
   }
 
-  /** A large response may still be arriving. */
+  /**
+   * Resolves after a timeout in which hardly any bytes arrived. A large response may take longer
+   * than one timeout.
+   */
   async #silence(stop: AbortSignal): Promise<void> {
     const { source, clock } = this.#sides;
     let seenBytes: number;
@@ -165,8 +171,9 @@ export function writesText(writes: readonly Write[]): string {
 }
 
 /**
- * Nothing stops the source after a promotion. Undefined if no client that was left behind wrote.
- * After a forced one, the writes may also be those that it gave up.
+ * The warning about writes after a promotion, which does not stop the source. Undefined if there
+ * were none. After a forced promotion, the writes may also be earlier ones that the promotion gave
+ * up.
  */
 export function lateWritesText({ revision, writes, isUnknown }: FoundWrites, isForced = false) {
   const when = `${isForced ? 'before or ' : ''}after the promotion`;

@@ -22,13 +22,13 @@ import { usersLeftText } from './users.ts';
 
 export type Status = {
   readonly rows: readonly (readonly [title: string, text: string])[];
-  /** The command fails if there is one. */
+  /** The command fails if there is any problem. */
   readonly problems: readonly string[];
   readonly notes: readonly string[];
   readonly fields: object;
 };
 
-/** A follower confirms the time about once a second, so less is no lag. */
+/** A follower confirms the time about once a second, so a shorter lag is not shown. */
 const shownLagMsMin = 3_000;
 
 const time = (ms: number): string => new Date(ms).toISOString();
@@ -45,7 +45,7 @@ export async function statusOf(sides: Sides): Promise<Status> {
 async function replicaStatus(sides: Sides): Promise<Status> {
   const { replica, clock } = sides;
   const seen = await askSource(sides).catch((error: Error) => error);
-  // Read again, or the time that the source took would look like lag.
+  // Read the replica again, or the time that the source took to answer would look like lag.
   await replica.refresh(true);
   const { record, revision, storeBytes } = replica;
   const { report, verified, unverified, stop } = record;
@@ -83,7 +83,8 @@ async function askSource(sides: Sides) {
   const { source } = sides;
   const { connection, revision: sourceRevision } = await reachSource(sides);
   const { dbSize } = await connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
-  // Without the replica's quorum, or without the role root there, the follower's report counts.
+  // This fails without the replica's quorum or the role root there. The follower's report is then
+  // used instead.
   const users = await new UserCopy(sides).look(connection, 'read').catch(() => undefined);
   return { sourceRevision, sourceBytes: dbSize, ...users };
 }

@@ -1,4 +1,7 @@
-/** Keeps the member of `etcd-ts replica try` as closed as its source, to users and web pages. */
+/**
+ * Protects the member of `etcd-ts replica try` as well as its source is protected, against other
+ * users of the machine and against web pages.
+ */
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
@@ -10,7 +13,7 @@ export type Certificate = { readonly cert: string; readonly key: string };
 type Wanted = {
   readonly dir: string;
   readonly clientUrl: URL;
-  /** How the command gets into the source. */
+  /** How the command authenticates to the source. */
   readonly hasCertificate: boolean;
   readonly hasLogin: boolean;
   /** The user's own flags for the member. */
@@ -20,7 +23,10 @@ type Wanted = {
 type Secured = {
   readonly clientUrl: string;
   readonly peerUrl: string;
-  /** What clients must show, and trust. Undefined if the client port is as the user gave it. */
+  /**
+   * The certificate that clients must present and trust. Undefined if the client port is left as
+   * the user gave it.
+   */
   readonly certificate: Certificate | undefined;
   readonly flags: readonly string[];
 };
@@ -28,12 +34,16 @@ type Secured = {
 const loopback = ['localhost', '127.0.0.1', '::1'];
 const dayMs = 86_400_000;
 
-/** A folder that was closed once stays so, also in a run without the source's credentials. */
+/**
+ * Once a folder has certificates, they are used in every later run, even one without the source's
+ * credentials.
+ */
 export function secure({ dir, clientUrl, hasCertificate, hasLogin, serverFlags }: Wanted): Secured {
   const host = clientUrl.hostname.replace(/^\[|\]$/g, '');
   const hasOwnTls = serverFlags.some((flag) => /^--?(cert-file|auto-tls)\b/.test(flag));
   const client = hasOwnTls ? undefined : certificateIn(dir, 'client', host, hasCertificate);
-  // A peer needs no login, and can get all data.
+  // The peer port needs TLS if the source has any authentication, because a peer needs no login and
+  // can get all data.
   const peer = certificateIn(dir, 'peer', '127.0.0.1', hasCertificate || hasLogin);
   const origin = client === undefined ? clientUrl.origin : `https://${clientUrl.host}`;
   return {
@@ -60,8 +70,9 @@ function tlsFlags(prefix: string, files: Certificate | undefined): readonly stri
 }
 
 /**
- * One certificate serves both ends of a port, and is its own CA. It names root, for a replica with
- * users. A crash leaves a key without its certificate, and the next run makes both again.
+ * Returns a self-signed certificate that serves both ends of a port. Its common name is root, so
+ * that it works on a replica with users. A crash may leave a key without its certificate, and the
+ * next run then makes both again.
  */
 function certificateIn(dir: string, name: string, host: string, isWanted: boolean) {
   const files: Certificate = { cert: join(dir, `${name}.crt`), key: join(dir, `${name}.key`) };

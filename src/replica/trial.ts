@@ -26,7 +26,10 @@ export type Trial = {
 const name = 'replica';
 const startStepMs = 100;
 
-/** Seeds only an empty folder, so that a second run goes on with the data of the first. */
+/**
+ * Seeds only if the folder has no member yet, so that a second run goes on with the data of the
+ * first.
+ */
 export async function startTrial(call: Call, work: Seeding): Promise<Trial> {
   const { flags } = call;
   const dir = flags.text('dir');
@@ -96,7 +99,7 @@ function startMember(logFile: string, args: readonly string[]) {
   const log = openSync(logFile, 'a', 0o600);
   const earlierBytes = statSync(logFile).size;
   const own = [...process.execArgv, process.argv[1] ?? ''];
-  // The ETCD_ variables of this shell may be those of a member of the source.
+  // Drop the ETCD_ variables, because this shell may have those of a member of the source.
   const inherited = Object.entries(process.env).filter(([key]) => !key.startsWith('ETCD_'));
   const child = spawn(process.execPath, [...own, 'server', ...args], {
     stdio: ['pipe', log, log],
@@ -113,7 +116,10 @@ function startMember(logFile: string, args: readonly string[]) {
   failed.catch(() => {}); // `stop` ends it too.
   return {
     failed,
-    /** Its port would not tell: another program may listen there. */
+    /**
+     * Waits for a log line instead of the port, because another program may be listening on that
+     * port.
+     */
     serving: async (stop: AbortSignal): Promise<void> => {
       while (child.exitCode === null && !output().includes('ready to serve client requests'))
         await systemClock.after(startStepMs, stop);

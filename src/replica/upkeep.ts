@@ -1,4 +1,7 @@
-/** All that a watch does not bring: compactions, leases, changed users, and the proof of equality. */
+/**
+ * Everything that a watch does not deliver: compactions, leases, changes of users, and the
+ * comparison of hashes.
+ */
 import { deadlineOf } from '../backup/source/source.ts';
 import { hasEtcdError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
@@ -10,10 +13,13 @@ import { requireOneMember } from './source-endpoint.ts';
 import { UserCopy } from './users/user-copy.ts';
 import { Verification } from './verification.ts';
 
-/** Listing leases sorts them all, so a source with many is asked less often. */
+/** To list its leases, etcd sorts them all, so a source with many leases is asked less often. */
 const restMsPerLease = 0.2;
 
-/** The follower repeats each step by itself, so one that fails or waits holds up no other. */
+/**
+ * The follower repeats each step independently, so a step that fails or waits does not delay the
+ * others.
+ */
 export type UpkeepStep = {
   /** What the follower cannot do while the step fails, such as "copy the source's leases". */
   readonly job: string;
@@ -45,7 +51,10 @@ export class Upkeep {
     this.#verification = new Verification(sides, reach);
   }
 
-  /** Keys still arrive through an endpoint that the seed would refuse, so it is only reported. */
+  /**
+   * An endpoint that the seed would refuse is only reported here, because keys still arrive through
+   * it.
+   */
   async #checkEndpoint(source: Connection): Promise<void> {
     if (this.#checked !== source) await requireOneMember(this.#sides.source, source);
     this.#checked = source;
@@ -66,7 +75,8 @@ export class Upkeep {
     const { header } = await source.call(methods.Maintenance.Status, {}, deadlineOf(sides.source));
     const latest = await laterCompaction(sides, source, previous, header?.revision ?? 0);
     if (latest === undefined) return;
-    // A full replica gets no further until it has room, so it compacts as far as it has come.
+    // A full replica cannot reach that revision until it has room, so it compacts up to the
+    // revision that it has.
     await this.#reach(latest).catch(
       (error) => hasEtcdError(error, 'NoSpace') || Promise.reject(error),
     );

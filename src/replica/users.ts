@@ -7,7 +7,7 @@ import { UserCopy } from './users/user-copy.ts';
 
 /**
  * Copies what has changed, and throws a Refusal for the differences that remain, unless
- * `acknowledged` is their fingerprint. If nothing has changed, it asks the source one question.
+ * `acknowledged` is their fingerprint. If nothing has changed, this costs one call to the source.
  */
 export async function requireSameUsers(
   sides: Sides,

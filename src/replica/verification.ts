@@ -42,12 +42,15 @@ export class Verification {
     return { kind: 'unverified', revision, why: 'the source has compacted only once' };
   }
 
-  /** A large store is hashed daily if compactions prove nothing, and never on the source's leader. */
+  /**
+   * A large store is hashed once a day, if the compactions have not proved equality, and never on
+   * the source's leader.
+   */
   async #hashIfDue(source: Connection, kept: Verdict | undefined): Promise<Verdict | undefined> {
     const sides = this.#sides;
     const { replica, clock } = sides;
     const { verified, unverified, seededMs } = replica.record;
-    // A time in the future is that of a wrong clock, and must not put the next comparison off.
+    // A time in the future comes from a wrong clock, and must not postpone the next comparison.
     const isOld = Math.abs(clock.wallMs() - (verified?.atMs ?? seededMs)) >= 24 * hourMs;
     const [nowMs, due] = [clock.monotonicMs(), this.#dueMs];
     const isOpen = (isOld || verified === undefined || unverified !== '') && nowMs >= due.retry;
@@ -55,10 +58,11 @@ export class Verification {
     const { Status } = methods.Maintenance;
     const { dbSize, leader, header } = await source.call(Status, {}, deadlineOf(sides.source));
     const isDaily = isOld && nowMs >= due.daily && leader !== header?.memberId;
-    // Old versions of etcd hash a compaction differently in rare cases, so only all keys can prove
-    // a difference.
+    // In rare cases, old versions of etcd hash a compaction differently. So a difference there is
+    // checked by hashing all keys, whatever the size.
     if (kept?.kind !== 'different' && dbSize > smallStoreBytes && !isDaily) return undefined;
-    // The hash stalls the source's member, and is of no use to a replica that cannot catch up.
+    // Catch up first. The hash stalls the source's member, and would be useless if the replica
+    // cannot reach its revision.
     await this.#reach(header?.revision ?? 0);
     due.daily = nowMs + hourMs; // Also if it fails.
     const verdict = await compareAll(sides, source, this.#reach);

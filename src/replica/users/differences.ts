@@ -1,4 +1,7 @@
-/** What of the source's users the replica lacks, in words. They suit a promoted replica too. */
+/**
+ * Describes how the replica's users differ from the source's. The texts also suit a promoted
+ * replica.
+ */
 import { createHash } from 'node:crypto';
 import { shortened } from '../../base/text/shortened.ts';
 import type { Fact } from './facts.ts';
@@ -22,7 +25,7 @@ export type Cause = keyof typeof remedies;
 
 export type Difference = {
   readonly cause: Cause;
-  /** A version stands for changes that have no name. */
+  /** A `version` note stands for changes that cannot be named. */
   readonly fact: Fact | Note;
   /** The replica has the fact, and the source does not. */
   readonly isLost?: boolean;
@@ -35,7 +38,10 @@ const unnamed: Partial<Record<Cause, string>> = {
 
 const shownMax = 5;
 const nameLengthMax = 48;
-/** The text is in the replica's record, which every revision rewrites, and in a condition. */
+/**
+ * The text is kept short, because it is stored in a condition, and in the replica's record, which
+ * every revision rewrites.
+ */
 const textLengthMax = 800;
 
 export function differencesText(differences: readonly Difference[]): string {
@@ -53,7 +59,10 @@ export function changesText(differences: readonly Difference[]): string {
   return `the source ${all.slice(0, shownMax).join(', ')}${more}`;
 }
 
-/** Leaves out the facts of a user or a role that only one side has. */
+/**
+ * If only one side has a user or a role, reports just that, and leaves out its password, roles and
+ * permissions.
+ */
 function withoutDetails(differences: readonly Difference[]): readonly Difference[] {
   const subjectOf = ({ fact: [kind, name] }: Difference): string =>
     `${kind === 'role' || kind === 'permission' ? 'role' : 'user'} ${name}`;
@@ -62,7 +71,7 @@ function withoutDetails(differences: readonly Difference[]): readonly Difference
   return differences.filter((one) => isWhole(one) || !whole.has(subjectOf(one)));
 }
 
-/** Any further difference gives another one, and so does a further change of a password. */
+/** Any further difference changes the fingerprint, and so does a further change of a password. */
 export function fingerprintOf(differences: readonly Difference[]): string {
   const lines = differences.map(({ fact, isLost = false }) => JSON.stringify([fact, isLost]));
   return shortDigest(lines.sort());

@@ -9,7 +9,7 @@ import {
 import type { AccessState } from '../../etcd/db/restore/access-state.ts';
 import { type Permission, Permission_Type } from '../../proto/generated/authpb.ts';
 
-/** Keys are in latin1. A password is a digest of its hash. */
+/** Keys are in Latin-1. A password is represented by a digest of its hash. */
 export type Fact =
   | readonly [kind: 'authentication', name: '']
   | readonly [kind: 'user', name: string]
@@ -18,7 +18,7 @@ export type Fact =
   | readonly [kind: 'grant', user: string, role: string]
   | readonly [kind: 'permission', role: string, key: string, rangeEnd: string, type: string];
 
-/** By `slotOf`. */
+/** Facts by their slot (see `slotOf`). */
 export type Facts = ReadonlyMap<string, Fact>;
 
 export const root = 'root';
@@ -26,7 +26,10 @@ export const root = 'root';
 export const unknownDigest = '?';
 export const emptyDigest = digestOf(emptyBytes);
 
-/** A password or a permission replaces the one with the same slot. */
+/**
+ * The slot of a fact is the fact without its value. A new password or permission replaces the old
+ * one in the same slot.
+ */
 export function slotOf(fact: readonly string[]): string {
   const hasValue = ['password', 'permission', 'own'].includes(fact[0] ?? '');
   return JSON.stringify(hasValue ? fact.slice(0, -1) : fact);
@@ -44,7 +47,10 @@ export function digestOf(hash: Uint8Array): string {
   return createHash('sha256').update(hash).digest('hex').slice(0, 12);
 }
 
-/** Leaves out what belongs to one site, and the role root, whose permissions have no effect. */
+/**
+ * Leaves out the operator's user and the bookkeeping roles, which belong to one site. Also leaves
+ * out the role root, whose permissions have no effect.
+ */
 export function factsOf({ users, roles, isEnabled }: AccessState): Map<string, Fact> {
   const facts = new Map<string, Fact>();
   const add = (fact: Fact): void => void facts.set(slotOf(fact), fact);
@@ -77,8 +83,9 @@ export function permissionOf([, , key, end, type]: Fact & { 0: 'permission' }): 
 }
 
 /**
- * The fewest steps of the auth revision that lead from one set to the other. If it has made no more
- * than these, no password has changed, which Go etcd tells in no other way.
+ * The least number of auth revisions that lead from one set of facts to the other, not counting
+ * passwords. If the auth revision has grown by no more than this, no password has changed. Go etcd
+ * offers no other way to find that out.
  */
 export function stepsBetween(before: Facts, after: Facts): number {
   const hasRole = (name: string): boolean => name === root || after.has(roleSlot(name));

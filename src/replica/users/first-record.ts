@@ -1,4 +1,7 @@
-/** Begins the record of a replica that has none: 0.8 has seeded it, or the role was deleted. */
+/**
+ * Begins the source record (source-record.ts) of a replica that has none, because release 0.8
+ * seeded it or the record's role was deleted.
+ */
 import type { UserChangeInit } from '../../proto/generated/etcdtspb.ts';
 import { type Facts, isSame, slotOf } from './facts.ts';
 import type { OwnUsers, Wanted } from './plan.ts';
@@ -7,7 +10,10 @@ import { addRecord, type Mark, mark, settledMarks, unsure } from './source-recor
 /** The side whose users are still those of the seed. */
 export type Unchanged = 'source' | 'replica' | 'neither';
 
-/** It changes no user. The version comes last, so an interrupted beginning is taken up again. */
+/**
+ * Returns the changes that write the record. They change no user. The version is written last, so
+ * an interrupted attempt is resumed.
+ */
 export function beginRecord(
   own: OwnUsers,
   wanted: Wanted,
@@ -30,7 +36,10 @@ export function beginRecord(
   ];
 }
 
-/** The source had the replica's passwords at the seed, as far as anything tells. */
+/**
+ * Assumes that the source had the replica's passwords at the seed, wherever nothing shows
+ * otherwise.
+ */
 function withOwnPasswords({ facts, logins }: Wanted, own: Facts, hasChanged: boolean): Facts {
   return new Map(
     Array.from(facts, ([slot, fact]) => {

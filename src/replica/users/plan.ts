@@ -1,7 +1,7 @@
 /**
- * One round of copying users. A change is marked before it is made, and settled in a later round
- * that sees it. So any part of a round may be lost, and one that arrives late brings its marks
- * along, by which the next round takes it back.
+ * Plans one round of copying users. A change is marked in the record before it is made, and is
+ * marked as settled in a later round that sees its effect. So any part of a round may be lost. If a
+ * round arrives late, its marks arrive with it, and they tell the next round what to undo.
  */
 import { base64, emptyBytes, utf8Text } from '../../base/bytes.ts';
 import { entryPrefixes, userRecordRole } from '../../base/reports/reserved-users.ts';
@@ -49,12 +49,12 @@ export type Wanted = {
   readonly authRevision: number;
   /** The hashes that the source has told, by user. */
   readonly logins: ReadonlyMap<string, Login>;
-  /** A password may have changed unseen. */
+  /** Set if a password may have changed unnoticed. */
   readonly isUnsure: boolean;
 };
 
 export type Plan = {
-  /** In order. Any beginning of them may be made alone. */
+  /** The changes in order. It is safe to make only the first few of them. */
   readonly changes: readonly UserChangeInit[];
   readonly differences: readonly Difference[];
 };
@@ -74,7 +74,10 @@ export class OwnUsers {
     this.#entries = new Set(list?.keyPermission.map(({ key }) => utf8Text(key)));
   }
 
-  /** Why facts of this name are never copied. */
+  /**
+   * Returns why the facts about this user or role are never copied, or undefined if they are
+   * copied.
+   */
   ownerOf([kind, name]: Fact): Cause | undefined {
     if (kind === 'authentication') return 'switch';
     const { deleted, retained, role } = entryPrefixes;
@@ -95,7 +98,7 @@ export function planCopy(own: OwnUsers, wanted: Wanted, caller: Caller): Plan {
   const lost = [...record.marks].flatMap(([slot, [first]]) =>
     first === undefined || wanted.facts.has(slot) ? [] : [first.fact],
   );
-  // What takes rights away goes first, so that a long list of additions does not hold it up.
+  // Removals go first, so that a long list of additions does not delay taking rights away.
   for (const fact of lost.sort(byKind)) round.remove(fact);
   for (const fact of [...wanted.facts.values()].sort(byKind)) round.add(fact);
   if (!record.exists && round.changes.length === 0) return { changes: [], differences: [] };
@@ -121,7 +124,10 @@ class Round {
   readonly #own: OwnUsers;
   readonly #wanted: Wanted;
   readonly #caller: Caller;
-  /** The slots of the users and roles that this round deletes. Their facts wait for the next. */
+  /**
+   * The slots of the users and roles that this round deletes. Facts about them wait for the next
+   * round.
+   */
   readonly #deleted = new Set<string>();
 
   constructor(own: OwnUsers, wanted: Wanted, caller: Caller) {
@@ -130,12 +136,13 @@ class Round {
     this.#caller = caller;
   }
 
-  /** For a marked fact that the source has lost. */
+  /** Handles a fact that the record has, but the source no longer has. */
   remove(fact: Fact): void {
     if (fact[0] === 'password') this.#noteOwn(fact[1], undefined);
     if (fact[0] === 'password' || !this.#own.facts.has(slotOf(fact))) {
-      // Another follower's addition may enter the log just before this round. Without its mark it
-      // would count as made by hand, and stay.
+      // Remove the fact although the replica lacks it, because another follower's addition may
+      // enter the log just before this round. Without its mark, that fact would count as added by
+      // hand, and would stay.
       if (this.#mayBeAdded(fact)) this.changes.push(removalOf(fact));
       this.changes.push(...this.#marksOf(fact).map((one) => unmark(one.fact)));
       return;
@@ -152,13 +159,14 @@ class Round {
     }
   }
 
-  /** For each fact of the source. */
+  /** Handles a fact of the source. */
   add(fact: Fact): void {
     const before = this.#stateOf(fact);
     const own = this.#own.facts.get(slotOf(fact));
     const owner = this.#own.ownerOf(fact);
     if (before === 'settled') {
-      // The replica's operator or administrator decides these, and clients would miss them.
+      // The replica's operator or administrator decides these facts. Report the difference, because
+      // clients would miss them after a promotion.
       if (owner !== undefined && fact[0] !== 'password' && !isSame(own, fact))
         this.differences.push({ fact, cause: owner });
       return;
@@ -174,12 +182,16 @@ class Round {
       this.#report(fact, state, 'invalid');
     else {
       const addition = additionOf(fact, this.#wanted.logins.get(fact[1]));
-      // A grant would not replace every permission for the same range.
+      // Revoke first, because a grant would not replace every existing permission for the same
+      // range.
       this.#make(fact, state, own === undefined ? [addition] : [removalOf(own), addition]);
     }
   }
 
-  /** False for what no round adds, and for the role root, whose deletion etcd refuses outright. */
+  /**
+   * Whether a round may have added the fact. Also false for the role root, because etcd refuses to
+   * delete it.
+   */
   #mayBeAdded(fact: Fact): boolean {
     const state = this.#stateOf(fact);
     if (state === 'missing' || state === 'surplus' || fact[0] === 'password') return false;
@@ -204,7 +216,8 @@ class Round {
       return this.#make(fact, 'added', [{ authUserChangePassword }]);
     }
     if (isCaller) return this.#report(fact, 'added', 'login');
-    // Such a user cannot get a password, so the source has deleted it and added another.
+    // A user with the option `noPassword` cannot get a password. So the source has deleted this
+    // user and added it again, and the replica does the same.
     const again = [...this.#wanted.facts.values()].filter(
       (one) => one[1] === name && (one[0] === 'user' || one[0] === 'grant'),
     );
@@ -213,7 +226,10 @@ class Round {
     this.#make(fact, 'added', [...marks, removalOf(['user', name])]);
   }
 
-  /** Hashes have salt. So two passwords count as equal once each side has changed its own. */
+  /**
+   * Compares a password that is never copied. Hashes are salted, so equal passwords have different
+   * hashes. The two count as equal once both sides have changed their password.
+   */
   #comparePassword(fact: PasswordFact, own: string | undefined, cause: Cause): void {
     const [, name, digest] = fact;
     const replaced = this.#marksOf(fact).find(({ state }) => state === 'settled')?.fact[2];
@@ -254,7 +270,10 @@ class Round {
     return this.#own.record.marks.get(slotOf(fact)) ?? [];
   }
 
-  /** Undefined unless the slot has exactly this fact. */
+  /**
+   * The state of the fact's mark. Undefined unless its slot has exactly one mark, for this very
+   * fact.
+   */
   #stateOf(fact: Fact): State | undefined {
     const [only, other] = this.#marksOf(fact);
     return other === undefined && isSame(only?.fact, fact) ? only?.state : undefined;
@@ -268,7 +287,9 @@ function partsOf(fact: Fact): readonly string[] {
   return [userSlot(fact[1]), ...(fact[2] === root ? [] : [roleSlot(fact[2])])];
 }
 
-/** No password matches the empty hash that a user has until the source tells its own. */
+/**
+ * A user whose hash the source has not revealed yet gets an empty hash, which no password matches.
+ */
 function additionOf(fact: Fact, login: Login | undefined): UserChangeInit {
   const [, name] = fact;
   if (fact[0] === 'grant') return { authUserGrantRole: { user: name, role: fact[2] } };

@@ -1,7 +1,8 @@
 /**
- * What a replica knows of its source's users, and how far it has followed them. Like the operator's
- * list it is a role that no user has, with one permission for each mark. So it changes in the same
- * order as the users, and members of every release keep it.
+ * The record of what a replica knows about its source's users, and how far it has followed them.
+ * Like the operator's list of its own users, the record is stored as an etcd role that no user has,
+ * with one permission for each mark. So it changes in the same order as the users, and members of
+ * every release keep it.
  */
 import { compareBytes, emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import {
@@ -30,7 +31,10 @@ export type Note =
   | readonly [kind: 'version', authRevision: string]
   /** The source may have passwords that the record lacks. */
   | readonly [kind: 'unsure', nothing: '']
-  /** The replica's password when it was last in step with another one at the source. */
+  /**
+   * A password that is never copied: the replica's digest when its password last counted as equal
+   * to the source's.
+   */
   | readonly [kind: 'own', user: string, digest: string];
 
 export type Mark<T = Fact | Note> = { readonly fact: T; readonly state: State };
@@ -45,7 +49,7 @@ const lengths: Readonly<Record<string, number>> = {
 
 export class SourceRecord {
   readonly exists: boolean;
-  /** By slot. A slot has two while one replaces the other. */
+  /** The marks by slot. A slot has two marks while one replaces the other. */
   readonly marks = new Map<string, Mark<Fact>[]>();
   readonly #notes = new Map<string, Note[]>();
 
@@ -67,7 +71,7 @@ export class SourceRecord {
     return this.#notes.get('version') ?? [];
   }
 
-  /** Undefined unless the record is that of one version. */
+  /** The source's auth revision. Undefined unless the record has exactly one version. */
   get version(): number | undefined {
     return this.versions.length === 1 ? Number(this.versions[0]?.[1]) : undefined;
   }
@@ -114,7 +118,7 @@ export function settledMarks(source: Facts, own: Facts): readonly Mark[] {
 
 /**
  * The users that a seed begins with. `own` is the snapshot's state with root's new password. The
- * auth revision stays, because clients may bring JSON web tokens that name it.
+ * auth revision is kept, because clients may bring JSON web tokens that contain it.
  */
 export function seededAccess(snapshot: AccessState, own: AccessState): AccessState | undefined {
   if (isUntouched(snapshot)) return undefined;

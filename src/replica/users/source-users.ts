@@ -21,14 +21,17 @@ const { AuthStatus, UserList, UserGet, RoleList, RoleGet } = methods.Auth;
 
 /** A thousand users are then listed in a few round trips. */
 const callsAtOnce = 256;
-/** Each name costs etcd 3.4 a log entry, so a busy one gets about ten a second. */
+/**
+ * On etcd 3.4, listing costs one log entry for each name. This pause limits that to about ten
+ * entries a second.
+ */
 const restMsPerName = 100;
 
 export class SourceUsers {
   readonly #sides: Sides;
   readonly #reader: AccessReader;
   #last: AccessState | undefined;
-  /** Of etcd 3.4. While its log ends at `index`, nothing has followed the last listing. */
+  /** Only for etcd 3.4: the last listing is still valid while the source's log ends at `index`. */
   #listed = { index: 0, dueMs: 0 };
   #scratch: DiskScratch | undefined;
 
@@ -37,7 +40,10 @@ export class SourceUsers {
     this.#reader = new AccessReader(sides.source, callsAtOnce);
   }
 
-  /** Since the last reading. It writes nothing to the log of an idle source. */
+  /**
+   * Whether the users may have changed since the last reading. This writes nothing to the log of an
+   * idle source.
+   */
   async mayHaveChanged(connection: Connection): Promise<boolean> {
     const last = this.#last;
     if (last === undefined) return true;
@@ -55,14 +61,18 @@ export class SourceUsers {
     return versionAt(this.#sides.source, connection);
   }
 
-  /** The users at `version` or later. Those of etcd 3.4 have the auth revision 0, and no switch. */
+  /**
+   * Returns the users at `version` or later. For etcd 3.4, the auth revision is 0 and
+   * authentication counts as disabled.
+   */
   async read(connection: Connection, version: AccessVersion | undefined): Promise<AccessState> {
     const { source, replica } = this.#sides;
     if (version && this.#last && compareVersions(version, this.#last) === 0) return this.#last;
     const state = version
       ? (await this.#reader.read(connection)).state
       : await this.#list(connection);
-    // An emptied cluster may answer on the same connection, and the replica may be the last copy.
+    // Check that this is still the source. An emptied cluster may answer on the same connection,
+    // and the replica may hold the last copy of the users.
     const replayed = replica.revision;
     const { clusterId = 0n, revision = 0 } =
       (await currentHeader(connection, source.answerMs)) ?? {};
@@ -72,7 +82,7 @@ export class SourceUsers {
     return state;
   }
 
-  /** With the hashes that Go etcd tells in no other way. */
+  /** Reads the users from a snapshot, which is the only way to get password hashes from Go etcd. */
   async readSnapshot(stop: AbortSignal): Promise<AccessState> {
     const { source, replica } = this.#sides;
     const view = await findMembers(source);
@@ -117,7 +127,10 @@ export const emptyFingerprints: readonly string[] = [
   shortDigest([]),
 ];
 
-/** The record's `seededUsers`, which tells whether the source has changed since the seed. */
+/**
+ * Computes the fingerprint that is stored as `seededUsers`, and that shows whether the source's
+ * users have changed since the seed.
+ */
 export async function usersFingerprint(source: Source, connection: Connection): Promise<string> {
   const version = await versionAt(source, connection);
   if (version !== undefined) return versionFingerprint(version);

@@ -1,7 +1,8 @@
 /**
  * Applies each change of the source's users and roles to the replica once. Every round reads the
- * replica before the source, and the member makes its changes only at the auth revision that was
- * read. So a follower that was paused cannot undo what another one has copied meanwhile.
+ * replica before the source, and the replica applies the changes only if it still has the auth
+ * revision that was read. So a follower that was paused cannot undo what another one has copied
+ * meanwhile.
  */
 import { AccessReader, versionOf } from '../../backup/source/access-reader.ts';
 import { messageOf } from '../../base/text/error-text.ts';
@@ -27,24 +28,31 @@ import {
 } from './source-users.ts';
 import { wantedAsRecorded, wantedFrom } from './wanted.ts';
 
-/** As in the follower's report: `users` is the record's `seededUsers` if nothing differs. */
+/**
+ * The fields of the follower's report. If nothing differs, `users` equals the record's
+ * `seededUsers`.
+ */
 export type UsersReport = { readonly users: string; readonly usersLeft: string };
 
 const lookEveryMs = 2_000;
-/** A change takes three or four rounds. After this many, the next look goes on. */
+/**
+ * A change takes three or four rounds. After this many rounds, the rest is left to the next look.
+ */
 const roundsMax = 50;
-/** A snapshot costs the source a read of all its data, so a larger one is taken less often. */
+/**
+ * A snapshot makes the source read all its data, so the larger it is, the less often it is taken.
+ */
 const snapshotRest = { msPerMib: 10_000, msMin: 10_000, msMax: 3_600_000 };
 
 export class UserCopy {
-  /** Of the last look; empty before the first. */
+  /** The result of the last look; empty before the first. */
   report: UsersReport = { users: '', usersLeft: '' };
   readonly #sides: Sides;
   readonly #source: SourceUsers;
   /** The replica's version when the last look found nothing to do. */
   #seen: AccessVersion | undefined;
   #snapshot: AccessState | undefined;
-  /** These are by the monotonic clock. */
+  /** These times are from the monotonic clock. */
   readonly #dueMs = { look: 0, snapshot: 0 };
   #lacksPasswordsMs = Infinity;
 
@@ -68,8 +76,9 @@ export class UserCopy {
   }
 
   /**
-   * Says what differs, and first copies what it can unless `how` is `read`. Only a follower reads
-   * users that the record has already: it corrects the record, and has the time.
+   * Reports what differs. Unless `how` is `read`, it first copies what it can. With `follow`, the
+   * source's users are read even if the record has their version, because a follower has the time
+   * to correct the record.
    */
   async look(source: Connection, how: 'follow' | 'copy' | 'read'): Promise<UsersReport> {
     this.#seen = undefined;
@@ -80,13 +89,16 @@ export class UserCopy {
     return this.report;
   }
 
-  /** A follower's step of its own, because a download must hold up no deletion. */
+  /**
+   * This is a separate step of the follower, so that a download never delays the deletion of a
+   * user.
+   */
   async fetchPasswords(): Promise<void> {
     const { replica, clock, stop, say } = this.#sides;
     const { msPerMib, msMin, msMax } = snapshotRest;
     const mib = (replica.record.report?.sourceBytes ?? 0) / 2 ** 20;
     const restMs = Math.min(Math.max(msPerMib * mib, msMin), msMax);
-    // The next commands of a script share this snapshot.
+    // Wait a little, so that one snapshot also covers the next commands of a script.
     const dueMs = Math.max(this.#lacksPasswordsMs + restMs / 60, this.#dueMs.snapshot);
     if (clock.monotonicMs() < dueMs) return;
     const ended = new AbortController();

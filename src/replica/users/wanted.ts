@@ -22,7 +22,8 @@ export function wantedFrom(
     const [first] = record.marks.get(passwordSlot(utf8Text(name))) ?? [];
     return first?.state === 'settled' && first.fact[2] !== unknownDigest;
   };
-  // Nothing tells the age of a snapshot of etcd 3.4, so it only gives new users their password.
+  // A snapshot of etcd 3.4 has no auth revision that shows its age, so it supplies only the
+  // passwords of new users.
   const users = (snapshot?.users ?? []).filter(({ name }) => !isOld || !isSettled(name));
   const state = isFresh ? withLoginsOf({ ...snapshot, users }, reading) : reading;
   const facts = factsOf(state);
@@ -39,7 +40,10 @@ export function wantedFrom(
   return { facts, authRevision, logins, isUnsure: !(isOld || isTold || isFresh || isKnown) };
 }
 
-/** The source as the record has it, without asking for more than its version. */
+/**
+ * The source's users as the record has them, for a caller that has asked the source only for its
+ * version.
+ */
 export function wantedAsRecorded(record: SourceRecord): Wanted {
   const { version: authRevision = 0, isUnsure } = record;
   return { facts: record.sourceFacts(), authRevision, logins: new Map(), isUnsure };
