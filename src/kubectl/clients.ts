@@ -1,4 +1,7 @@
-/** Asks the members who is connected. The status lists only the clients that are at risk already. */
+/**
+ * Asks the members which clients are connected. The status lists only the clients that are already
+ * at risk.
+ */
 
 import type { ClientSummary } from '../base/reports/client-summary.ts';
 import type { ReportedClients } from '../operator/core/reported-clients.ts';

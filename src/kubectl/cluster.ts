@@ -26,7 +26,7 @@ export type Cluster = EtcdCluster & {
   readonly stored: StoredObject;
 };
 
-/** `hint` follows the error for a name that no cluster has. */
+/** `hint` is appended to the error if no cluster has the given name. */
 export async function findCluster(call: CommandContext, hint = ''): Promise<Cluster> {
   const { api, namespace, clusterName } = call;
   const { items } = await api
@@ -47,7 +47,7 @@ export async function findCluster(call: CommandContext, hint = ''): Promise<Clus
   }
 }
 
-/** The object of that name, or without a name the only one. */
+/** Returns the object with that name or, without a name, the only object. */
 export function chooseOne(
   all: readonly StoredObject[],
   name: string | undefined,
@@ -98,7 +98,10 @@ export function findMember({ name, status: { members } }: Cluster, word: string)
   throw new Error(`${name} has no member "${word}"${names && `, only ${names}`}`);
 }
 
-/** Requests a change. Refused while the cluster is paused, as it would apply unexpectedly later. */
+/**
+ * Requests a change. It is refused while the cluster is paused, because it would take effect
+ * unexpectedly later.
+ */
 export async function requestChange(
   call: CommandContext,
   cluster: Cluster,
@@ -137,7 +140,8 @@ export async function podsOf(
     namespace,
     matching(clusterSelector(cluster)),
   );
-  // A trial restore may have the cluster's label too.
+  // Pods without a member label are left out, because a trial restore may have the cluster's label
+  // too.
   const memberOf = (pod: V1Pod) => pod.metadata?.labels?.[labelKeys.member] ?? '';
   return new Map(items.filter(memberOf).map((pod) => [memberOf(pod), pod]));
 }

@@ -40,7 +40,7 @@ export type StreamOptions = {
   readonly onLine: (line: string) => void;
 };
 
-/** `json` has the objects that were admitted, also if others were not. */
+/** `json` has the objects that were admitted, even if others were refused. */
 export type DryRunResult = {
   readonly json: string;
   readonly warnings?: string;
@@ -65,7 +65,10 @@ export type CommandContext = Kubernetes &
   };
 
 export interface Command extends CommandSyntax<Command> {
-  /** How many arguments follow CLUSTER; with `passed`, all that the plugin does not know itself. */
+  /**
+   * How many arguments follow CLUSTER. With `passed`, all arguments that the plugin does not know
+   * are passed on.
+   */
   readonly takes?: number | 'passed';
   /** The exit code after an error, if it is not 1. */
   readonly errorCode?: number;
@@ -80,7 +83,10 @@ export function printLine({ output }: Terminal, ...lines: readonly string[]): vo
 
 export const yesFlag: Flag = { name: 'yes', short: 'y', type: 'bool', about: 'Do not ask' };
 
-/** Says what will be lost. Without `--yes` or `isConfirmed`, it throws unless `name` is typed. */
+/**
+ * Says what will be lost, and throws unless the user types `name`. It does not ask with `--yes` or
+ * `isConfirmed`.
+ */
 export function confirm(
   call: CommandContext,
   name: string,

@@ -36,7 +36,7 @@ type Found = {
   readonly namespace: string | undefined;
   readonly route: ApiRoute;
   readonly kubectl?: Kubectl;
-  /** Set where tunnels cannot take `route`. */
+  /** Set if port forwards cannot use `route`, and must go through kubectl. */
   readonly forwarder?: Kubectl | undefined;
 };
 

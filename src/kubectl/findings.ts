@@ -22,7 +22,7 @@ type Member = {
   readonly quota?: number | undefined;
 };
 
-/** The conditions that tell of trouble, with the status in which they do. */
+/** The conditions that report trouble, each with the status that means trouble. */
 const troubles: readonly (readonly [Condition['type'], Condition['status']])[] = [
   ['Available', 'False'],
   ['Stalled', 'True'],
@@ -49,7 +49,7 @@ const takeoverWaits: Partial<Record<Phase, string>> = {
 
 const nearlyFull = 0.8;
 const accessLinesMax = 5;
-/** Until then, a new cluster's waits are only what is under way. */
+/** For this long, whatever a new cluster waits for is shown as progress and not as a problem. */
 const formingMsMax = 60_000;
 
 export function findingsOf(
@@ -60,7 +60,7 @@ export function findingsOf(
 ): readonly Finding[] {
   const { name, status } = cluster;
   const takeover = takeoverFindings(cluster);
-  // The operator has no members in these phases, which is no trouble.
+  // The operator has no members in these phases, and that is not a problem.
   if (['Planned', 'GivenBack'].includes(takeoverOf(cluster)?.phase ?? '')) return takeover;
   const findings = [...remedyFindings(call, cluster), ...takeover];
   if (status.phase === 'Paused') {
@@ -80,7 +80,7 @@ export function findingsOf(
             ? [{ what: 'no backups are scheduled: create an EtcdBackupSchedule' }]
             : []),
         ];
-  // Conditions quote each other, and the remedies.
+  // Avoid repetitions, because conditions quote each other and the remedies.
   const isReported = (text: string): boolean =>
     findings.some(({ what }) => what.includes(text)) ||
     (status.remedies ?? []).some((remedy) => text.includes(formatRemedy(remedy)));
@@ -103,7 +103,7 @@ function takeoverFindings(cluster: Cluster): readonly Finding[] {
 function conditionFindings(call: CommandContext, cluster: Cluster): readonly Finding[] {
   const { name, status } = cluster;
   return troubles.flatMap(([type, bad]) => {
-    // These two keep their alerts during a hibernation.
+    // These two conditions still raise alerts during a hibernation.
     if (status.phase === 'Hibernated' && type !== 'Stalled' && type !== 'DataLossPossible')
       return [];
     const found = conditionIn(status, type);
@@ -111,7 +111,8 @@ function conditionFindings(call: CommandContext, cluster: Cluster): readonly Fin
     if (found?.reason === 'RestartClients') return { what: found.message };
     if (found?.status !== bad || found.reason === 'MembersUnhealthy') return [];
     if (isLockedOut(cluster) && followsFromLockOut(found)) return [];
-    // Unhealthy members get a line each.
+    // Remove the members' reasons from the message, because each unhealthy member gets its own
+    // finding.
     const what = status.members
       .filter(({ reason }) => reason)
       .reduce(
@@ -123,7 +124,10 @@ function conditionFindings(call: CommandContext, cluster: Cluster): readonly Fin
   });
 }
 
-/** An upgrade of the operator and of this plugin restarts no member, so one is easily forgotten. */
+/**
+ * Points out members with an older release. Upgrading the operator and this plugin restarts no
+ * member, so the members' upgrade is easily forgotten.
+ */
 function releaseFindings({ status }: Cluster): readonly Finding[] {
   const release = status.lastGoodTemplate?.release;
   if (release === undefined || releaseIn(release) >= releaseIn(etcdTsVersion)) return [];
@@ -131,7 +135,10 @@ function releaseFindings({ status }: Cluster): readonly Finding[] {
   return [{ what: `${what}: see docs/guides/upgrades.md` }];
 }
 
-/** A new replica has not been compared yet either, but has no cause to give for that. */
+/**
+ * Reports a follower that has not started, and a comparison that was not possible. A new replica
+ * has not been compared yet either, but its condition has no message, so it is not reported.
+ */
 function replicaDoubts({ status }: Cluster): readonly Finding[] {
   const [following, verified] = [conditionIn(status, 'Following'), conditionIn(status, 'Verified')];
   return [
@@ -154,12 +161,12 @@ function memberFindings(
   const findings: Finding[] = [];
   const hasRemedy = status.remedies?.some((remedy) => remedy.member === name);
   const isSurvivor = status.phase === 'QuorumLost' && state === 'Unready' && cause === undefined;
-  // The table of members shows a lost volume, and no look at the pod brings it back.
+  // The table of members already shows a lost volume, and describing the pod would not help.
   const isGone = state === 'Lost' && cause === 'Volume';
-  // The condition StorageHealthy has its finding.
+  // The condition StorageHealthy already reports this.
   const isDamaged = state === 'Unready' && cause === 'Data';
   if (reason && !hasRemedy && !isSurvivor && !isGone && !isDamaged && !isJoining(cluster, name)) {
-    // This warning adds what becomes of the member.
+    // Prefer this warning, which also says what becomes of the member.
     const stranded = status.warningDetails?.find(
       (one) => one.reason === 'MemberStranded' && one.member === name,
     );
@@ -180,7 +187,7 @@ function memberFindings(
   return findings;
 }
 
-/** AuthReady then has the cause and the remedy. */
+/** Whether etcd rejects the operator. The condition AuthReady then has the cause and the remedy. */
 function isLockedOut({ status }: Cluster): boolean {
   return conditionIn(status, 'AuthReady')?.reason === 'OperatorRefused';
 }
@@ -195,7 +202,7 @@ function isForming({ clock }: CommandContext, { status }: Cluster): boolean {
   return reason === 'NotFormed' && isYoung && conditionIn(status, 'Stalled')?.status !== 'True';
 }
 
-/** The step that is under way says what such a learner waits for. */
+/** A joining learner gets no finding, because the step in progress says what it waits for. */
 function isJoining({ status: { phase, members } }: Cluster, name: string): boolean {
   return phase === 'Progressing' && members.some((one) => one.name === name && one.isLearner);
 }

@@ -25,12 +25,13 @@ export type ConfigView = {
 
 /** A credential plugin may wait this long for a person to log in. */
 export const loginTimeoutMs = 600_000;
-/** The node of a pod may be gone without a word. */
+/** A timeout is needed, because the node of a pod may be gone without closing the connection. */
 const execMs = 90_000;
 
 /**
- * Ends kubectl and its credential plugin when descriptor 3 closes without a line, which happens
- * even if this process is killed. Ctrl-C is ignored, because `ctl lock` still has to unlock then.
+ * A shell script that ends kubectl and its credential plugin when descriptor 3 closes without a
+ * line. That happens even if this process is killed. Ctrl-C is ignored, because `ctl lock` still
+ * needs the connection to unlock.
  */
 const supervised = `trap '' INT; sockets=$1; shift
 (trap '' TERM HUP; read -r _ <&3 && exit
@@ -42,7 +43,8 @@ const logLines = /^E\d{4} [\d:.]+ +\d+ \S+\] .*\n/gm;
 
 /**
  * The kubectl to run. kubectl 1.37 sets KUBECTL_PATH to its own file, with links resolved. A
- * multi-call binary acts as kubectl only under that name, so a link to the same file is preferred.
+ * multi-call binary acts as kubectl only if it is called by that name, so a link named kubectl to
+ * the same file is preferred.
  */
 export function findKubectl({ KUBECTL_PATH: given, PATH = '' }: Kubectl['environment']): string {
   if (!given) return 'kubectl';
@@ -62,7 +64,10 @@ export function viewConfig({ program, flags, environment }: Kubectl): ConfigView
   return JSON.parse(ran.stdout) as ConfigView;
 }
 
-/** Runs `kubectl exec`. A failure has the first paragraph of its standard error, without a usage. */
+/**
+ * Runs `kubectl exec`. On failure, the error is the first paragraph of its standard error, which
+ * leaves out the usage text.
+ */
 export function exec(
   { program, flags, environment }: Kubectl,
   args: readonly string[],
@@ -82,7 +87,7 @@ export function exec(
   });
 }
 
-/** Runs `kubectl exec`, and yields its output no faster than it is taken. */
+/** Runs `kubectl exec`, and yields its output only as fast as the caller consumes it. */
 export async function* execStream(
   { program, flags, environment }: Kubectl,
   args: readonly string[],
@@ -137,7 +142,8 @@ export function serve(
   const child = spawn('/bin/sh', ['-c', supervised, 'sh', socketFolder, ...command], {
     env: environment,
     stdio: [isInteractive ? 'inherit' : 'ignore', 'pipe', 'pipe', 'pipe'],
-    // `port-forward` catches even an ignored Ctrl-C.
+    // Its own process group, because `port-forward` handles Ctrl-C even if the signal was set to be
+    // ignored.
     detached: args[0] === 'port-forward',
   });
   const [out, errors, lifeline] = child.stdio.slice(1) as [Socket, Socket, Socket];
@@ -149,7 +155,7 @@ export function serve(
     const giveUp = (): void => void lifeline.destroy();
     limit.addEventListener('abort', giveUp);
     out.on('data', (chunk) => {
-      // Text without a line's end is kubectl's own prompt for a user name.
+      // Text without a newline is kubectl's own prompt for a user name.
       if (!chunk.includes('\n')) return void process.stderr.write(chunk);
       limit.removeEventListener('abort', giveUp);
       for (const handle of [child, out, errors, lifeline]) handle.unref();

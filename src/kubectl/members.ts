@@ -69,7 +69,8 @@ async function tlsOf(call: CommandContext, cluster: Cluster): Promise<ClientTls 
 
 async function readContext(call: CommandContext, cluster: Cluster, secret: string) {
   let files = await readSecret(call, secret);
-  // Not every provider gives clients a certificate. Backups use that of the members too.
+  // Not every provider gives clients a certificate. Use the members' certificate then, as backups
+  // do.
   if (!(tlsFiles.key in files)) files = await readSecret(call, serverSecretName(cluster));
   const {
     [tlsFiles.caBundle]: authorities,

@@ -39,7 +39,10 @@ const ANSWER_MS = 5_000;
 
 export type Overview = Awaited<ReturnType<typeof overviewOf>>;
 
-/** Tunnels to the members last as long as the program, so a repeated overview opens none. */
+/**
+ * With `isRepeated`, no tunnels to the members are opened, because each would stay open until the
+ * program ends.
+ */
 export async function overviewOf(call: CommandContext, cluster: Cluster, isRepeated = false) {
   const { name, status, metadata, spec } = cluster;
   const unread = new Set<string>();
@@ -109,7 +112,10 @@ function replicaOf(cluster: Cluster) {
 /** An operator that runs reports a missed deadline well within this time. */
 const REPORT_MS = 60_000;
 
-/** A status has no heartbeat, so only what contradicts it shows that the operator is away. */
+/**
+ * Detects a stale status. A status has no heartbeat, so the operator's absence shows only in facts
+ * that contradict the status.
+ */
 function stalenessOf(
   call: CommandContext,
   { status, metadata }: Cluster,
@@ -148,7 +154,8 @@ async function membersOf(
     podsOf(call, cluster).catch(skip),
     isRepeated ? undefined : connectToMembers(call, cluster).catch(skip),
   ]);
-  // All log in first, so that the indexes are of one moment and their difference is the lag.
+  // Log in everywhere before asking, so that the indexes are read at the same moment and their
+  // difference is the lag.
   const askers = await Promise.all(
     cluster.status.members.map(async ({ name }) => {
       const member = reached?.running.find((one) => one.name === name && one.isReady);
@@ -158,7 +165,7 @@ async function membersOf(
   const answers = await Promise.all(
     askers.map(async (ask) => await ask?.(methods.Maintenance.Status, {}).catch(skip)),
   );
-  // The status has only the fullest prefixes, with older figures.
+  // Ask a member, because the status has only the fullest prefixes, with older figures.
   const counting = askers.find((_, at) => answers[at]?.isLearner === false);
   const counts = cluster.status.quotas?.prefixes.length
     ? await counting?.(methods.Top.Quotas, {}).catch(skip)
@@ -199,7 +206,7 @@ function membersFrom(
       : pods?.get(name)?.metadata?.name;
     const isStale =
       recorded.phase === 'Ready' && pods !== undefined && !isOld && !isReady(pods.get(name));
-    // Without a quorum no member is replaced.
+    // Without a quorum no member is replaced, so show it as lost and not as being replaced.
     const isLost = cluster.status.phase === 'QuorumLost' && recorded.state === 'Lost';
     const phase =
       cluster.status.phase === 'Hibernated' ? 'Stopped' : isLost ? 'Lost' : recorded.phase;
@@ -269,7 +276,8 @@ async function schedulesOf(call: CommandContext, cluster: Cluster) {
     const { metadata, status, schedule, timeZone, continuous, run } =
       readEtcdBackupSchedule(stored);
     const ranges = status?.continuous?.restorable ?? [];
-    // The last range at the destination may be that of a drill.
+    // Prefer this cluster's own range, because the last range at the destination may be from a
+    // drill.
     const own = ranges.findLastIndex(({ clusterID }) => clusterID === cluster.status.clusterID);
     const restorable = ranges.at(own);
     return {

@@ -23,7 +23,7 @@ export function withArgumentSeparator(
     else words.push(word);
   }
   const [command = '', first = '-', second, third = ''] = words;
-  // A cluster that is named like a command of etcdctl needs the dashes.
+  // A cluster that has the name of an etcdctl command must be followed by the dashes.
   const isEtcdctlCommand =
     'ctl'.startsWith(command) && isCommand(first) && !(second === '--' && isCommand(third));
   const head = words.splice(0, first.startsWith('-') || isEtcdctlCommand ? 1 : 2);

@@ -16,7 +16,7 @@ import { etcdTsVersion } from '../version.ts';
 import type { Command, Kubernetes, Terminal } from './command.ts';
 import { withArgumentSeparator } from './passed-arguments.ts';
 
-/** Only the command that runs is loaded, because writes pause while `promote` starts. */
+/** Only the command that runs is loaded, because clients cannot write while `promote` starts. */
 const loaders: Readonly<Record<string, () => Promise<Command>>> = {
   status: async () => (await import('./commands/status.ts')).status,
   diff: async () => (await import('./commands/diff.ts')).diff,
@@ -50,7 +50,10 @@ const program: Command = {
   ],
 };
 
-/** Has only the command that the words name, or all for the help and for a wrong name. */
+/**
+ * Loads only the command that the words name. For the help and for an unknown name, it loads all
+ * commands.
+ */
 async function loadRoot(words: readonly string[]): Promise<Command> {
   const names = Object.keys(loaders).map((name) => ({ name, about: '' }));
   const [, named] = readCommandLine<Command>({ ...program, commands: names }, words).path;

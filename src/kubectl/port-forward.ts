@@ -1,6 +1,7 @@
 /**
  * Reaches a pod's port through the API server, with one WebSocket for each connection. The client
- * library's PortForward has no back pressure, and keeps a connection open after the pod has ended.
+ * library's PortForward is not used, because it has no back pressure, and keeps a connection open
+ * after the pod has ended.
  */
 import { once } from 'node:events';
 import type { RequestOptions } from 'node:https';
@@ -32,8 +33,8 @@ export function forwardPort(
 }
 
 /**
- * The same by `kubectl port-forward`, which can only listen on a TCP port. It starts with the first
- * connection, and again after it has lost its pod.
+ * Does the same through `kubectl port-forward`, which can listen only on a TCP port. kubectl is
+ * started at the first connection, and again after it has lost its pod.
  */
 export function forwardByKubectl(
   kubectl: Kubectl,

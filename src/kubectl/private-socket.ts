@@ -2,7 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** A socket's path has at most 103 bytes on macOS, and 25 of them are added here. */
+/**
+ * A socket's path has at most 103 bytes on macOS, and this file adds 25 bytes to the folder's path.
+ */
 const parentBytesMax = 75;
 
 let folder: string | undefined;

@@ -1,4 +1,7 @@
-/** Lists what a cluster lacks of the checklist in docs/guides/production.md, as far as it shows. */
+/**
+ * Lists the items of the checklist in docs/guides/production.md that a cluster lacks, as far as its
+ * objects show.
+ */
 
 import { isReplica } from '../operator/api/cluster/replica.ts';
 import { willRequireAuth } from '../operator/api/cluster/users.ts';
@@ -19,7 +22,7 @@ type Schedule = {
 /** `field` says where it is set, or where to look. */
 type Check = readonly [isLacking: boolean | undefined, what: string, field: string];
 
-/** `schedules` is undefined if they cannot be read; nothing is said of backups then. */
+/** `schedules` is undefined if they cannot be read. Backups are then not checked. */
 export function productionGaps(given: EtcdCluster, schedules: readonly Schedule[] | undefined) {
   const cluster = withRecordedTls(withInheritedSpec(given));
   const active = schedules?.filter(({ isSuspended }) => !isSuspended);
@@ -50,7 +53,7 @@ function settingChecks(cluster: EtcdCluster): readonly Check[] {
     [!willRequireAuth(cluster), 'users', 'spec.auth.enabled'],
     [
       !hasAutoCompaction(cluster),
-      // Until then a replica compacts when its source does.
+      // Until its promotion, a replica compacts when its source does.
       isReplica(cluster) ? 'compaction after a promotion' : 'compaction',
       'spec.maintenance.compaction, unless a client compacts; with users, only root may',
     ],

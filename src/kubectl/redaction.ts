@@ -11,7 +11,10 @@ export const ownContainers: readonly string[] = [
 ];
 
 const mark = '[redacted]';
-/** A shorter text occurs everywhere by chance, and the gaps would give it away. */
+/**
+ * A shorter secret is not searched for. It occurs everywhere by chance, and the redacted gaps would
+ * reveal it.
+ */
 const SEARCHED_LENGTH_MIN = 4;
 
 /** What the operator and Kubernetes write themselves. */
@@ -23,7 +26,7 @@ const ownVariable =
 const plainOption =
   /^--?([\w-]+(=(true|false|[\d.]+[a-z]{0,2}))?|(log-level|log-format|metrics|auto-compaction-mode)=\w+)$/;
 
-/** Secrets that are known by their form. The first group stays. */
+/** Secrets that are recognized by their form. The first group of each pattern is kept. */
 const forms = [
   /(:\/\/)[^\s/"]+(?=@)/g,
   /()-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*/g,
@@ -31,7 +34,7 @@ const forms = [
 ];
 
 /**
- * Takes secrets out in two rounds. `strip` empties the fields in which people put them. `scrub`
+ * Removes secrets in two rounds. `strip` empties the fields in which people put secrets. `scrub`
  * then removes those texts, and the values of Secrets, wherever a message or a log repeats them.
  */
 export class Redaction {
@@ -84,10 +87,12 @@ export class Redaction {
         return mapValues(value, (one, name) =>
           ownAnnotation.test(name) ? this.strip(one) : mapTexts(one, hide),
         );
-      // Variables and HTTP headers have a name beside their value; a toleration has a key.
+      // Variables and HTTP headers have a `name` beside their value. A toleration has a `key`
+      // instead, and its value is kept.
       case 'value':
         return owner === '' || ownVariable.test(owner) ? value : mapTexts(value, hide);
-      // The operator writes the arguments of its own containers, but for the options below.
+      // The arguments of the operator's own containers are safe, except for the `etcdOptions`
+      // below.
       case 'command':
       case 'args':
         return ownContainers.includes(owner) ? value : mapTexts(value, hide);
@@ -97,7 +102,7 @@ export class Redaction {
             ? text
             : text.replace(/^(--?[\w-]+=)?(.*)$/s, (_, flag = '', rest) => flag + hide(rest)),
         );
-      // A container's last words are the end of its log, and the status may quote them.
+      // A container's termination message is the end of its log, and the status may quote it.
       case 'state':
       case 'lastState': {
         const { terminated } = value as V1ContainerState;

@@ -26,7 +26,7 @@ export function remedyFindings(call: CommandContext, cluster: Cluster): readonly
   });
 }
 
-/** The warnings that no condition or remedy has said. */
+/** The warnings that no condition or remedy already reports. */
 export function warningFindings(call: CommandContext, cluster: Cluster): readonly Finding[] {
   const { warningDetails = [], conditions, remedies: listed = [] } = cluster.status;
   return warningDetails.flatMap(({ reason, message, member, remedies = [] }) => {
@@ -79,7 +79,10 @@ function commandOf(
   return withConnection(call, command);
 }
 
-/** The operator knows no context, and `kubectl delete node` must not reach another Kubernetes. */
+/**
+ * Adds the user's connection flags to each kubectl command. The operator does not know the user's
+ * context, and `kubectl delete node` must not reach another Kubernetes cluster.
+ */
 export function withConnection(call: CommandContext, command: string): string {
   return command.replace(/(?<=^|&& )kubectl (etcd )?\S+/g, (verb) =>
     [verb, ...connectionFlags(call)].join(' '),

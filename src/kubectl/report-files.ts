@@ -164,12 +164,15 @@ async function metricsOf({ forward, clock }: CommandContext, pod: string): Promi
   }
 }
 
-/** A mesh may put its proxy first. */
+/** A service mesh may put its proxy container first. */
 function operatorContainer({ spec }: V1Pod): string | undefined {
   return (spec?.containers.find(({ name }) => name === 'operator') ?? spec?.containers[0])?.name;
 }
 
-/** The lines about other clusters are not this report's to pass on. */
+/**
+ * Keeps only the lines about this cluster, because the report must not pass on lines about other
+ * clusters.
+ */
 async function operatorLog(
   { api, flags, namespace }: CommandContext,
   { name }: Cluster,

@@ -144,7 +144,7 @@ function prefixLines({ prefixes, arePrefixesLive }: Overview): readonly string[]
   ];
 }
 
-/** The one that has its turn, and then the queue. */
+/** The active operation, and then the queued ones. */
 function operationLines(
   { operation, queuedOperations = [] }: Overview,
   nowMs: number,

@@ -54,8 +54,8 @@ export async function follow(
 }
 
 /**
- * Resolves to the look that is done. A step that lasts is printed again after `repeatMs`, and
- * `fate` follows the error of a timeout.
+ * Calls `look` until it is done, and resolves to its result. A step that lasts is printed again
+ * after `repeatMs`. `fate` is appended to the error of a timeout.
  */
 export async function poll(
   { clock, flags, output }: CommandContext,
@@ -106,7 +106,7 @@ export function followCluster(
     else if (call.clock.monotonicMs() - movingMs >= STALL_MS) {
       return failed(`the request remains in effect, but ${now.name} is stalled: ${stall.message}`);
     }
-    // Members that wake have no quorum yet, which is no trouble.
+    // Members that are waking have no quorum yet, which is normal, so show the reason `Waking`.
     const step =
       status.conditions.find(({ reason }) => reason === 'Waking') ??
       conditionIn(status, 'Progressing');
@@ -120,9 +120,9 @@ export function followCluster(
 }
 
 /**
- * A failed update, a lost login or a replica that does not follow stays in `Stalled` while other
- * work goes on. A repair, which is a restore or a recovery, needs neither a quorum nor the member
- * that an update has left down.
+ * Whether the cause of `Stalled` blocks the request. A failed update, a lost login or a replica
+ * that does not follow keeps `Stalled` true while other work goes on. A repair (a restore or a
+ * recovery) needs neither a quorum nor the member that an update has left down.
  */
 function holdsUp({ reason }: Condition, { status }: Cluster, isRepair: boolean): boolean {
   if (['RolledBack', 'BackupFailed', 'OperatorRefused'].includes(reason)) return false;

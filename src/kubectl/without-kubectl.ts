@@ -22,8 +22,9 @@ export function readKubeconfig(flags: FlagValues, environment: Environment) {
 }
 
 /**
- * Among several files the first entry of a name wins, and so does the first current context. The
- * library's own merge takes the last, and would aim a command at another cluster than kubectl's.
+ * As in kubectl, the first entry of a name wins among several files, and so does the first current
+ * context. The library's own merge takes the last, and would send a command to another cluster than
+ * kubectl does.
  */
 function loadConfig(given: string, environment: Environment): KubeConfig {
   const usual = (environment['KUBECONFIG'] || join(homedir(), '.kube', 'config')).split(delimiter);

@@ -15,7 +15,10 @@ import { type Cluster, clusterOf, type StoredObject } from '../cluster.ts';
 import type { Command, CommandContext } from '../command.ts';
 import { done, failed, followCluster, waitFlags } from '../wait.ts';
 
-/** The operator makes the plan, because it is the one that must reach the members. */
+/**
+ * The plan is made by the operator and not by the plugin, because the operator must be able to
+ * reach the members.
+ */
 export const adopt: Command = {
   name: 'adopt',
   usage: '[CLUSTER] STATEFULSET',
@@ -123,7 +126,10 @@ function merged(spec: Readonly<Record<string, unknown>>, carried: object = {}): 
   return { ...spec, ...Object.fromEntries(fields) };
 }
 
-/** The operator may not look into kube-system. CoreDNS has a Service of this name, but no Deployment. */
+/**
+ * The plugin checks this, because the operator is not allowed to read kube-system. CoreDNS has a
+ * Service named kube-dns too, but no Deployment of that name.
+ */
 async function hasKubeDns({ api }: CommandContext): Promise<boolean> {
   const at = { namespace: 'kube-system', name: 'kube-dns' };
   const found = await api.get<V1Deployment>(resources.deployment, at).catch(() => undefined);

@@ -19,7 +19,10 @@ export const scheduleFlag: Flag = {
   about: 'The EtcdBackupSchedule, where the cluster has several',
 };
 
-/** By scheme: the field of a destination, its field for the name, and those that flags can set. */
+/**
+ * For each scheme: its field in a destination, the field there that holds the name, and the fields
+ * that flags can set.
+ */
 const kinds: Readonly<Record<string, readonly [string, string, Record<string, string>]>> = {
   pvc: ['pvc', 'claimName', {}],
   s3: [
@@ -118,7 +121,10 @@ async function settingsOf(call: CommandContext, cluster: Cluster): Promise<Setti
   return encryption === undefined ? place : { ...place, encryption };
 }
 
-/** A schedule without keys does not count, unless `--schedule` names it. */
+/**
+ * Returns the encryption of the cluster's usual backups. A schedule without encryption is ignored,
+ * unless `--schedule` names it.
+ */
 async function usualEncryption(call: CommandContext, cluster: Cluster): Promise<unknown> {
   const schedules = await listForCluster(call, cluster, resources.etcdBackupSchedule);
   const keysOf = (one: StoredObject): unknown => templateOf(one)['encryption'];

@@ -34,7 +34,10 @@ takes the flags of "etcd-ts top", such as --once and -w json: "kubectl etcd top 
   },
 };
 
-/** The shell's settings for another etcd. Only flags may choose other credentials. */
+/**
+ * These variables of the shell are meant for another etcd, and are dropped. Only flags may choose
+ * other credentials.
+ */
 const foreignVariable =
   /^ETCDCTL_(ENDPOINTS|DISCOVERY_.*|CACERT|CERT|KEY|INSECURE_.*|USER|PASSWORD|AUTH_JWT_TOKEN)$/;
 
@@ -63,7 +66,7 @@ async function runClient(
       `no pod of ${(only ?? cluster).name} runs; see ${kubectlCommand(call, 'etcd status', cluster.name)}`,
     );
   }
-  // Requests go to members that can serve them, but `endpoint health` must not overlook the others.
+  // Requests go only to ready members, except that `endpoint health` must report on all members.
   const serving = running.filter(({ isReady }) => isReady || args[0] === 'endpoint');
   const urls = (serving.length > 0 ? serving : running).map(({ url }) => url);
   for (const { name } of only ? [] : cluster.status.members) {

@@ -5,7 +5,7 @@ import { type Command, type CommandContext, printLine } from '../command.ts';
 import { compare, type Difference } from '../diff/compare.ts';
 import { renderDifference } from '../diff/text.ts';
 
-/** Those of `kubectl diff`. */
+/** The exit codes of `kubectl diff`. */
 const exitCodes = { same: 0, different: 1, failed: 2 };
 
 export const diff: Command = {

@@ -13,10 +13,13 @@ import { imageOf, readJob } from '../jobs.ts';
 import { POLL_MS } from '../wait.ts';
 import { chooseSchedule, scheduleFlag } from './backup.ts';
 
-/** Enough for a new node and the image. The Job ends by itself then. */
+/** Enough time to start a new node and pull the image. After that, the Job ends by itself. */
 const DEADLINE_SECONDS = 300;
 
-/** The destination may be a volume, or need the pods' identity, so a Job writes the decision. */
+/**
+ * A Job writes the decision, because the destination may be a volume, or may need the pods'
+ * identity.
+ */
 export const giveUp: Command = {
   name: 'give-up',
   usage: '[CLUSTER]',
@@ -48,7 +51,7 @@ It deletes nothing, and --undo takes it back. A new cluster that waits for the d
   },
 };
 
-/** A schedule's settings come first, because the credentials of a restore may only read. */
+/** Prefers a schedule's settings, because the credentials of a restore may be read-only. */
 async function placeOf(call: CommandContext, cluster: Cluster): Promise<GiveUpPlace> {
   const schedules = await listForCluster(call, cluster, resources.etcdBackupSchedule);
   const { place, pod } = cluster.spec.bootstrap?.restore ?? {};
@@ -89,7 +92,10 @@ async function outputOf(call: CommandContext, name: string): Promise<readonly st
   throw new Error(`Job ${name} has not ended within ${DEADLINE_SECONDS} s; see ${see}`);
 }
 
-/** Kubelet would try again by itself, but only after up to five minutes. */
+/**
+ * Deletes the pod of a restore that waits for this decision. Kubelet would retry by itself, but
+ * only after up to five minutes.
+ */
 async function retryRestore(call: CommandContext, cluster: Cluster): Promise<boolean> {
   const waiting = [...(await podsOf(call, cluster)).values()].find(({ status }) => {
     const { state, lastState } =

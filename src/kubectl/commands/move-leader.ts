@@ -3,7 +3,7 @@ import { findAwakeCluster, findMember, kubectlCommand } from '../cluster.ts';
 import { type Command, printLine } from '../command.ts';
 import { connectToMembers, logIn } from '../members.ts';
 
-/** etcd gives a transfer up after about seven seconds, and the old leader then goes on. */
+/** etcd gives up on a transfer after about seven seconds, and the old leader then stays. */
 const CALL_MS = 20_000;
 
 export const moveLeader: Command = {
@@ -14,7 +14,8 @@ export const moveLeader: Command = {
   async run(call) {
     const cluster = await findAwakeCluster(call);
     const { name, phase, reason } = findMember(cluster, call.args[0] ?? '');
-    // The leader takes no writes while it waits for a member that cannot take over.
+    // Check first, because the leader accepts no writes while it waits for a member that cannot
+    // take over.
     if (phase !== 'Ready')
       throw new Error(`${name} cannot lead: ${reason || `its phase is ${phase}`}`);
     const damaged = cluster.status.damagedStores?.find(({ member }) => member === name);
@@ -22,7 +23,7 @@ export const moveLeader: Command = {
     const members = await connectToMembers(call, cluster);
     const target = members.running.find((one) => one.name === name && one.isReady);
     if (target === undefined) throw new Error(`${name} cannot lead: its pod is not ready`);
-    // The status may name an earlier leader.
+    // Ask the member who leads, because the status may name an earlier leader.
     const askTarget = await logIn(call, members, target, CALL_MS);
     const leaderId = (await askTarget(methods.Maintenance.Status, {})).leader.toString(16);
     const leader = members.running.find(({ id }) => id === leaderId);

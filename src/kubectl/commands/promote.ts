@@ -26,7 +26,7 @@ import {
 import { type Command, type CommandContext, confirm, printLine, yesFlag } from '../command.ts';
 import { done, failed, follow, inProgress, type Progress, waitFlags } from '../wait.ts';
 
-/** Writes pause until the command returns. */
+/** The interval is short, because clients cannot write until the command returns. */
 const POLL_MS = 50;
 
 type Request = Parameters<typeof promotionRequestId>[0];
@@ -73,7 +73,7 @@ After a refusal the request is withdrawn, and without --force also after a timeo
     const cluster = await findCluster(call);
     const { name, metadata, spec } = cluster;
     requireNoReseed(call, cluster);
-    // Another site may have been promoted since, so this advises nothing.
+    // No next steps are printed, because another site may have been promoted since.
     if (replicaStatusOf(cluster)?.role === 'Promoted')
       return printLine(
         call,
@@ -81,11 +81,13 @@ After a refusal the request is withdrawn, and without --force also after a timeo
         ...howLines(cluster),
       );
     const replica = promotableReplica(call, cluster);
-    // Only the check needs these modules, and writes pause while a promotion loads its own.
+    // Imported on demand: only the check needs these modules, and clients cannot write while a
+    // promotion loads its modules.
     if (isCheck) return await (await import('./promotion-check.ts')).checkPromotion(call, cluster);
     if (force) confirmLoss(call, cluster, replica);
     else requireFollower(cluster);
-    // Each value gets one attempt, and each request makes a new generation.
+    // The operator tries each value of `attempt` only once. The generation is a new value, because
+    // each request increases it.
     const attempt = Math.max(metadata.generation, (spec.replica?.promote?.attempt ?? 0) + 1);
     const { clusterID } = replica;
     await ask(call, cluster, { clusterID, force, acceptLoss, acknowledgeUsers, attempt });
@@ -124,14 +126,20 @@ function promotableReplica(call: CommandContext, cluster: Cluster): ReplicaStatu
   );
 }
 
-/** The request would wait two minutes for it, while clients are cut off. */
+/**
+ * Fails at once without a working follower. The request would wait two minutes for the follower,
+ * while clients are cut off.
+ */
 function requireFollower({ name, status }: Cluster): void {
   const { reason, message } = conditionIn(status, 'Following') ?? {};
   if (reason === 'FollowerFailing' || reason === 'SourceReplaced')
     throw new Error(`${name} is not promoted, because ${message}`);
 }
 
-/** The flag itself is the consent of a script, which must not fail while a site is down. */
+/**
+ * Without a terminal, `--force` itself counts as consent, because a script must not fail while a
+ * site is down.
+ */
 function confirmLoss(
   call: CommandContext,
   { name, status }: Cluster,
@@ -155,7 +163,8 @@ async function ask(call: CommandContext, cluster: Cluster, request: Request): Pr
     const stored = await api.get<StoredObject>(resources.etcdCluster, cluster.metadata);
     return stored?.metadata?.uid === cluster.metadata.uid ? clusterOf(stored) : undefined;
   };
-  // A planned request that stayed could promote later, when clients are back at the source.
+  // Ctrl-C withdraws a planned request. If it stayed, it could promote later, when the clients are
+  // back at the source.
   const stop = request.force ? undefined : stopAsked?.().then(() => failed('interrupted'));
   let isRefused = false;
   const look = async (): Promise<Progress> => {
@@ -192,16 +201,20 @@ function stepOf(now: Cluster, id: string): Progress {
   return inProgress(isCurrent ? `${step.reason}: ${step.message}` : 'waiting for the operator');
 }
 
-/** Resolves to what the user must know. `before` is the cluster as it was without the request. */
+/**
+ * Withdraws the request, and resolves to a message for the user. `before` is the cluster as it was
+ * before the request.
+ */
 async function withdraw(call: CommandContext, before: Cluster, now: Cluster, isRefused: boolean) {
   const { name, metadata, status } = before;
   if (replicaStatusOf(now)?.role === 'Promoted')
     return [`${name} was promoted all the same`, ...resultLines(now)].join('\n');
-  // An earlier value for this cluster would count as a new request.
+  // Put an earlier value back only if it is for another cluster ID. Otherwise it would count as a
+  // new request.
   const isForOther = before.spec.replica?.promote?.clusterID !== status.clusterID;
   const earlier = isForOther ? storedRequest(before) : undefined;
   const promote = earlier ? replacingPatch(storedRequest(now), earlier) : null;
-  // This also works if the cluster was paused meanwhile.
+  // Patch directly, so that this also works if the cluster was paused meanwhile.
   const patch = { metadata: { uid: metadata.uid }, spec: { replica: { promote } } };
   await call.api.mergePatch(resources.etcdCluster, metadata, patch);
   return isRefused

@@ -1,7 +1,7 @@
 /**
- * `promote --check`. It runs in the follower's pod, which has the credentials of both sides and the
- * way to the source. It is no request in the spec or the record: a release that did not know that
- * request would promote.
+ * `promote --check`. It runs in the follower's pod, which has the credentials of both sides and can
+ * reach the source. The check is not a request in the spec or the record, because an older release
+ * would mistake that request for a promotion.
  */
 import type { V1Pod } from '@kubernetes/client-node';
 import { messageOf } from '../../base/text/error-text.ts';

@@ -68,7 +68,8 @@ async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<vo
       `Any ${lostWrites(loss)} ${fate}; ` +
       (newer ? `${newer.name} has some of them.` : 'there may have been none.'),
   );
-  // The code stands for what was just shown. The operator ignores it if the survivor has changed.
+  // The code identifies the data that was just shown. The operator ignores it if the survivor has
+  // changed.
   const code = confirmation + (newer ? olderCopySuffix : '');
   await requestChange(call, cluster, { annotations: { [recoverAnnotation]: code } });
   const command = kubectlCommand(call, 'etcd recover', name, '--acknowledge');
@@ -95,7 +96,10 @@ async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<vo
   await followCluster(call, cluster, judge, { isRepair: true });
 }
 
-/** Lists the copies. Returns the backup that is newer than the survivor, if that is accepted. */
+/**
+ * Prints the copies. If a backup is newer than the survivor, returns it with `--from-older-copy`,
+ * and throws without.
+ */
 function chooseCopy(call: CommandContext, cluster: Cluster, loss: QuorumLossStatus) {
   const { copies = [] } = loss;
   const rows = copies.map(({ name, revision, time }, at) => {

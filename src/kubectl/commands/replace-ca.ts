@@ -49,7 +49,7 @@ export const replaceCa: Command = {
       cluster.name,
       `every certificate of the ${what} stops working permanently.${effect}`,
     );
-    // The operator may not have seen an earlier request yet.
+    // Keep the IDs of an earlier request, which the operator may not have seen yet.
     const pending = caIdsToReplace(cluster).filter((id) => trustedBy(cluster).includes(id));
     const value = [...new Set([...pending, ...ids])].join(',');
     await requestChange(call, cluster, { annotations: { [replaceCaAnnotation]: value } });
@@ -73,7 +73,10 @@ function chosenPorts({ flags }: CommandContext, { name, spec }: Cluster): readon
   return chosen;
 }
 
-/** All of the operator's own CAs; of others, those that their source no longer has. */
+/**
+ * Returns the CAs to replace. If the operator makes the CAs, these are all of them. Otherwise they
+ * are the CAs that the user's Secret or issuer no longer has.
+ */
 async function oldCas(
   call: CommandContext,
   cluster: Cluster,
@@ -131,7 +134,10 @@ function trustedBy({ spec, status }: Cluster): readonly string[] {
     .flatMap((port) => status.tlsAuthorities?.[port]?.trusted ?? []);
 }
 
-/** Reasons of a false TLSReady with which the members' Secrets are still kept current. */
+/**
+ * With these reasons TLSReady is False, but the operator still keeps the members' Secrets up to
+ * date.
+ */
 const harmless = ['Changing', 'Expiring', 'RenewalFailed'];
 
 function progressOf(cluster: Cluster, ids: readonly string[], what: string): Progress | false {

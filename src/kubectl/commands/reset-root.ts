@@ -14,8 +14,8 @@ import { done, followCluster, inProgress, waitFlags } from '../wait.ts';
 
 /**
  * The right to `exec` in a member's pod is the proof of authority, so neither a field nor an
- * annotation can ask for this. The Secret is written first: an interrupted command then leaves no
- * password that is stored nowhere, and can be repeated.
+ * annotation can request a reset. The Secret is written first. An interrupted command therefore
+ * never sets a password that is stored nowhere, and it can be repeated.
  */
 export const resetRoot: Command = {
   name: 'reset-root',
@@ -36,7 +36,10 @@ export const resetRoot: Command = {
   },
 };
 
-/** Ready pods if there are any. Under an alarm none is ready, and yet a password can change. */
+/**
+ * Returns the ready pods or, if there are none, the running pods. During an alarm no pod is ready,
+ * but a password can still be changed.
+ */
 async function servingPods(call: CommandContext, cluster: Cluster): Promise<readonly string[]> {
   const all = [...(await podsOf(call, cluster)).values()];
   const running = all.filter(({ status }) => status?.phase === 'Running');

@@ -17,7 +17,8 @@ export const restart: Command = {
       printLine(call, 'With fewer than three members, writes wait during a restart.');
     await followCluster(call, cluster, async (now) => {
       if (!isFullyAvailable(now)) return false;
-      // An annotation makes no new generation, so only the pods show that it has been acted on.
+      // An annotation does not increase the generation, so only the pods show that the operator has
+      // acted on it.
       const asked = now.metadata.annotations[key] ?? time;
       const pods = [...(await podsOf(call, now)).values()];
       const { length } = pods.filter(

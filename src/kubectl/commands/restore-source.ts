@@ -167,7 +167,8 @@ function fromSchedule(
     ? all.filter(({ id }) => id === asked.history)
     : currentHistories(all, clusterID);
   if (point.latest && !asked.history) requireChoice(all, fitting, asked.clusterID !== undefined);
-  // A restored cluster shares its earlier times and revisions with the one that it came from.
+  // Match the cluster too, because a restored cluster shares its earlier times and revisions with
+  // the cluster that it came from.
   const range = status?.continuous?.restorable.findLast(
     (one) =>
       (asked.history ? one.history === asked.history : one.clusterID === clusterID) &&
@@ -208,7 +209,10 @@ function fromSchedule(
   };
 }
 
-/** `--latest` alone does not choose between histories, nor an empty start over earlier data. */
+/**
+ * Throws if `--latest` alone is ambiguous: the cluster has several histories, or it began empty and
+ * an earlier cluster has more data.
+ */
 function requireChoice(
   all: readonly HistorySummary[],
   fitting: readonly HistorySummary[],
@@ -237,7 +241,10 @@ function covers(range: HistoryRange, { toTime = '', toRevision = 0 }: Point): bo
   );
 }
 
-/** Only the changes themselves say which revision a time has, so the range stands in. */
+/**
+ * Describes the range around the point, because only the stored changes say which revision belongs
+ * to which time.
+ */
 function boundsOf(range: HistoryRange, { toTime }: Point): string {
   return toTime === undefined
     ? ` (between ${range.fromTime} and ${range.toTime})`

@@ -74,7 +74,8 @@ async function judge(
   if (clusterID !== replaces) {
     const { revision, warning } = restored?.clusterID === clusterID ? restored : {};
     const point = revision === undefined ? '' : ` to revision ${revision}`;
-    // The first member is restarted once more, without what it needed to read the backup.
+    // Wait for the first member's last restart, which removes the settings that it needed to read
+    // the backup.
     const isSettled = !now.status.members.some(({ templateHash }) =>
       hasRestoreSettings(templateHash),
     );
@@ -87,7 +88,8 @@ async function judge(
   if (now.stored.spec?.['restore'] === undefined) return failed('the request was withdrawn');
   const stall = stalledCondition(now);
   if (stall?.reason !== 'Restoring' || restoring !== undefined) return false;
-  // A request that stayed could pass a later trial, and stop the cluster without warning.
+  // Withdraw the request. If it stayed, a later trial could pass and stop the cluster without
+  // warning.
   await requestChange(call, now, { spec: { restore: null } });
   return failed(`${stall.message}\nThe request is withdrawn.`);
 }

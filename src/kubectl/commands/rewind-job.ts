@@ -1,6 +1,7 @@
 /**
- * Reads one prefix from a cluster's backups. A Job holds the credentials and the restored data, and
- * only sleeps: the export runs in its pod by `exec`, so that no value reaches a log or an object.
+ * Reads one prefix from a cluster's backups. A Job holds the credentials and the restored data, but
+ * only sleeps. The export runs in its pod through `exec`, so that no value ends up in a log or a
+ * Kubernetes object.
  */
 
 import type { V1Job, V1Pod } from '@kubernetes/client-node';
@@ -30,10 +31,13 @@ import { imageOf, readJob } from '../jobs.ts';
 import { done, failed, inProgress, type Progress, poll } from '../wait.ts';
 import { type ChosenSource, chooseSource } from './restore-source.ts';
 
-/** The Job's deadline stays this far ahead, so it ends soon after a plugin that was killed. */
+/**
+ * The plugin keeps moving the Job's deadline this far ahead, so the Job ends soon after the plugin
+ * is killed.
+ */
 const DEADLINE_AHEAD_SECONDS = 120;
 const EXTEND_EVERY_MS = 20_000;
-/** The pod's status shows a little later than the end of `exec` that kubelet has killed it. */
+/** If kubelet kills the pod, `exec` fails a little before the pod's status shows the cause. */
 const LOOKS_AFTER_FAILURE = 3;
 
 /** Resolves to a private copy of the export, once the Job is deleted. */
@@ -46,7 +50,7 @@ export async function exportFromBackups(
   const say = (line: string): void => output.complaint(printable(line));
   const prefix = flags.text('prefix');
   if (execStream === undefined) throw new Error('kubectl is needed: set PATH or KUBECTL_PATH');
-  // Kubernetes would replace the other bytes, and so name another prefix.
+  // Kubernetes would replace bytes that are not UTF-8, and the export would get another prefix.
   if (!prefix.isWellFormed()) throw new Error('from backups, --prefix must be UTF-8 text');
   const source = await chooseSource(call, cluster);
   // Without a name, the export would take the newest data.
@@ -69,7 +73,7 @@ export async function exportFromBackups(
     throw new Error([`nothing was written: ${messageOf(error)}`, ...source.notes].join('\n'));
   } finally {
     ended.abort();
-    // If this fails, the deadline removes it.
+    // If this fails, the Job ends at its deadline and is then removed.
     await api.delete(resources.job, { namespace, name }, { uid }).catch(() => {});
   }
 }
@@ -86,7 +90,9 @@ function exportCommand(
   return ['etcd-ts', 'backup', 'export', ...args, '-'];
 }
 
-/** The pod is a backup's, because only that has a way to the destination at all times. */
+/**
+ * The pod is built like a backup's pod, because only such a pod can always reach the destination.
+ */
 export function exportJob(
   cluster: EtcdCluster,
   { run, parsed }: Pick<ChosenSource, 'run' | 'parsed'>,
@@ -113,7 +119,7 @@ export function exportJob(
       backoffLimit: 0,
       activeDeadlineSeconds: DEADLINE_AHEAD_SECONDS,
       ttlSecondsAfterFinished: 60,
-      // A container's first process ignores SIGTERM unless it has a handler.
+      // The grace period is short, because `sleep` ignores SIGTERM as a container's first process.
       template: { metadata, spec: { ...spec, containers, terminationGracePeriodSeconds: 1 } },
     },
   };
@@ -170,7 +176,7 @@ async function followExport(
   return await copy;
 }
 
-/** Why the pod can run no export any more, if so. */
+/** Returns why the pod can no longer run an export, or undefined if it still can. */
 function endOf(job: V1Job, pod: V1Pod | undefined): string | undefined {
   const { terminated } = containerOf(pod)?.state ?? {};
   const { phase, message } = pod?.status ?? {};

@@ -1,4 +1,4 @@
-/** The name and the keys of a rewind's undo file. */
+/** The name and the encryption keys of a rewind's undo file. */
 import { readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import {
@@ -19,8 +19,8 @@ import { type Cluster, listForCluster, readSecret } from '../cluster.ts';
 import type { CommandContext } from '../command.ts';
 
 /**
- * `undo-main-tenant-a-1f2e3d-1.jsonl` in the current folder: the file of an unfinished rewind of
- * this prefix and cluster, or else one with the next number.
+ * Returns a name such as `undo-main-tenant-a-1f2e3d-1.jsonl` in the current folder. If a rewind of
+ * this prefix and cluster is unfinished, its file is used. Otherwise the name gets the next number.
  */
 export function defaultUndoPath(
   { flags }: Pick<CommandContext, 'flags'>,
@@ -40,8 +40,9 @@ export function defaultUndoPath(
 }
 
 /**
- * Beside encrypted backups, the undo file is encrypted to a key of its own in a Secret. With the
- * backups' key, undoing would need on this machine what opens every tenant's past.
+ * If the cluster's backups are encrypted, the undo file is encrypted too, to a separate key in a
+ * Secret. With the backups' key, an undo would need the private key on this machine, and that key
+ * opens the past data of every tenant.
  */
 export async function undoEncryption(call: CommandContext, cluster: Cluster) {
   const { flags } = call;

@@ -25,11 +25,14 @@ import { sourceFlags } from './restore-source.ts';
 import { exportFromBackups } from './rewind-job.ts';
 import { defaultUndoPath, undoEncryption } from './rewind-undo.ts';
 
-/** As for `ctl`, whose connections take the same tunnels. */
+/** The same timeout as for `ctl`, which connects through the same tunnels. */
 const CONNECT_MS = 20_000;
 
 const points = ['to-revision', 'to-time', 'backup', 'latest', 'file'];
-/** These choose among backups, so with one of them a revision is not the running cluster's. */
+/**
+ * These flags choose among backups. With any of them, `--to-revision` is read from the backups, and
+ * not from the running cluster.
+ */
 const selectors = ['schedule', 'cluster-id', 'history'];
 /** These mean the same as in `etcd-ts backup rewind`. */
 const sharedFlags = [
@@ -123,7 +126,8 @@ async function connect(call: CommandContext, cluster: Cluster): Promise<Connecti
   const connection = connectionTo(members, urls, CONNECT_MS);
   try {
     await connection.login();
-    // A login may need no call, and a tunnel fails only at the first.
+    // Test the connection. The login may have needed no call, and a broken tunnel fails only at the
+    // first call.
     await currentRevision(connection, CONNECT_MS);
     return connection;
   } catch (error) {

@@ -41,7 +41,7 @@ async function listAll(call: CommandContext, form: string): Promise<number> {
   return 0;
 }
 
-/** Backups that cannot be read do not count as being there. */
+/** If the schedules cannot be read, backups count as missing. */
 function check({ output }: CommandContext, { name, productionGaps, schedules }: Overview): number {
   const missing = productionGaps.map(({ what }) => what);
   if (schedules === undefined) missing.push('the permission to read its EtcdBackupSchedules');
@@ -69,7 +69,7 @@ function show(call: CommandContext, overview: Overview, form: string, before: Sc
   return [];
 }
 
-/** Ends with the cluster. Between two changes it reads only the EtcdCluster. */
+/** Runs until the cluster is deleted. While nothing changes, it reads only the EtcdCluster. */
 async function watch(
   call: CommandContext,
   first: Cluster,

@@ -30,7 +30,7 @@ const storageClass: Resource = {
 };
 
 export class Admission {
-  /** What a dry run has left open. */
+  /** What the dry runs could not check. */
   readonly notes = new Set<string>();
   readonly #api: Kubernetes['api'];
   readonly #namespace: string;
@@ -83,7 +83,10 @@ export class Admission {
     });
   }
 
-  /** The API server admits a claim of any class, because volumes may be made by hand. */
+  /**
+   * Checks that the class exists. The API server admits a claim of any class, because volumes may
+   * be made by hand.
+   */
   async #checkClass(name: string | undefined): Promise<void> {
     if (!name) return;
     const problem = await this.#api.get(storageClass, { namespace: '', name }).then(
@@ -95,7 +98,7 @@ export class Admission {
 
   async #create(resource: Resource, object: KubernetesObject): Promise<string | undefined> {
     const api = this.#api;
-    // An owner reference would need rights of its own.
+    // Drop the owner references, because setting one needs further permissions.
     const unowned = { ...object, metadata: { ...object.metadata, ownerReferences: [] } };
     const refusal = await this.#answer(
       'create',
@@ -119,7 +122,8 @@ export class Admission {
     try {
       await write;
     } catch (error) {
-      // A name is checked after admission. A missing claim is one that the forecast has made.
+      // 409 is fine, because the name is checked only after admission has passed. 404 is a claim
+      // that exists only in the forecast.
       if (hasStatus(error, 409) || hasStatus(error, 404)) return undefined;
       if (!isRefusal(error)) throw error;
       if (await this.#isAllowed(verb, plural)) return messageOf(error);
@@ -128,7 +132,10 @@ export class Admission {
     return undefined;
   }
 
-  /** Admission and authorization both answer 403, and only the first would stop the operator. */
+  /**
+   * Admission and authorization both answer 403. Only a refusal by admission would stop the
+   * operator too.
+   */
   async #isAllowed(verb: string, resource: string): Promise<boolean> {
     const { apiVersion, kind } = accessReview;
     const spec = { resourceAttributes: { namespace: this.#namespace, verb, resource } };

@@ -1,5 +1,6 @@
 /**
- * The certificates of a forecast. They are real, because reconcile reads them, and stay in memory.
+ * The certificates of a forecast. They are real certificates, because reconcile parses them, but
+ * they exist only in memory.
  */
 
 import type { KubernetesObject } from '@kubernetes/client-node';

@@ -1,6 +1,6 @@
 /**
- * A copy of a cluster in memory, in which every action takes effect at once. It decides nothing: it
- * only gives reconcile what that would observe next.
+ * A copy of a cluster in memory, in which every action takes effect at once. It decides nothing. It
+ * only gives reconcile the observation that would come next.
  */
 
 import { optionConflict, optionError } from '../../operator/api/cluster/etcd-options.ts';
@@ -41,7 +41,10 @@ export class AssumedCluster {
   #observed: Observed;
   #serial = 0;
 
-  /** Members that are starting come up. Those that are down stay so until they get another pod. */
+  /**
+   * Members that are starting are assumed to come up. Members that are down stay down until they
+   * get a new pod.
+   */
   constructor({ cluster, observed, nowMs, settings }: StepInput) {
     this.cluster = cluster;
     this.nowMs = nowMs;
@@ -126,8 +129,8 @@ export class AssumedCluster {
       }
       case 'change-access':
         return this.#switchAuthentication(action.change.do === 'enable');
-      // Pods need no help here, no leader dies, takeovers are not forecast, and AssumedReplica
-      // has the follower.
+      // Other actions need nothing here: pods need no help, no leader dies, takeovers are not
+      // forecast, and AssumedReplica handles the follower.
       default:
         return;
     }
@@ -164,7 +167,7 @@ export class AssumedCluster {
     switch (action.kind) {
       case 'delete-member':
         this.#stop(action.memberName);
-        // The pod may have kept another off its node.
+        // The deleted pod may have kept another pod from being scheduled on its node.
         for (const waiting of this.#observed.workloads) {
           const pod = pods.find(({ memberName }) => memberName === waiting.memberName);
           if (pod?.nodeName === '' && pod.uid.startsWith(uidPrefix)) this.#start(waiting);
@@ -182,7 +185,10 @@ export class AssumedCluster {
     }
   }
 
-  /** The plugin has the flag table of its own release only. */
+  /**
+   * Checks new options only for the plugin's own release, because the plugin has no flag table of
+   * any other.
+   */
   #optionProblem({ image, etcdOptions }: MemberPlan): string | undefined {
     const proven = lastGoodOf(this.cluster)?.etcdOptions;
     const added = etcdOptions.filter((option) => !proven?.includes(option));

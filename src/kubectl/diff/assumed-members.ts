@@ -77,7 +77,7 @@ export class AssumedMembers {
     return quotas.some((bytes) => bytes > 0 && bytes <= this.#highest('dbSizeInUse'));
   }
 
-  /** Notes what a member's command line does when it starts. */
+  /** Applies the effects that a member's command line has when the member starts. */
   configure({ name, peerUrl, bootstrap, recovery, restore, ...plan }: MemberPlan): void {
     this.#setQuota(name, plan.etcdOptions, plan.quotaBytes);
     if (restore !== undefined) this.#status = undefined;
@@ -86,7 +86,8 @@ export class AssumedMembers {
       this.#list.clear();
       this.#add(name, peerUrl, false);
     }
-    // Founders list each other, and so do the volumes that a new EtcdCluster adopts.
+    // The initial members list each other, and so do the members on volumes that a new EtcdCluster
+    // adopts.
     const founders = this.#list.size === 0 ? bootstrap.initialCluster : [];
     for (const founder of founders) this.#add(founder.name, founder.peerUrl, false);
   }
@@ -110,7 +111,8 @@ export class AssumedMembers {
       case 'move-leader':
         this.#leader = action.toName;
         return;
-      // The stores are assumed to need no maintenance, and AssumedReplica has the role.
+      // The stores are assumed to need no maintenance, and AssumedReplica handles the replica's
+      // role.
       default:
         return;
     }
@@ -140,7 +142,10 @@ export class AssumedMembers {
     });
   }
 
-  /** The code that confirms a recovery derives from the end of the survivor's log. */
+  /**
+   * The end of the survivor's log must be the real one, because the code that confirms a recovery
+   * is derived from it.
+   */
   #logEnd(name: string) {
     const loss = this.#status?.recovery?.quorumLoss;
     if (loss?.survivor !== name) return { term: 0, index: 0 };

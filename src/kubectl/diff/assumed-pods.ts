@@ -44,7 +44,10 @@ export function nextPod(
   };
 }
 
-/** What admission has added to a present pod, and so will add to the next. */
+/**
+ * The tolerations that admission has added to an existing pod, and will therefore add to the next
+ * pod.
+ */
 export function addedTolerations(observed: StepInput['observed']): Tolerations {
   const [pod] = observed.pods;
   const { template } = observed.workloads.find((one) => one.memberName === pod?.memberName) ?? {};
@@ -52,7 +55,10 @@ export function addedTolerations(observed: StepInput['observed']): Tolerations {
   return pod?.tolerations?.filter(({ key }) => !sent?.some((own) => own.key === key)) ?? [];
 }
 
-/** Spreads the members as their pods ask the scheduler to. Unknown nodes take every pod. */
+/**
+ * Chooses a node, spreading the members as the scheduler would. If the nodes are unknown, every pod
+ * fits.
+ */
 function chooseNode(input: StepInput, workload: ObservedWorkload): string | undefined {
   const { memberName, volumeId } = workload;
   const { cluster, observed } = input;

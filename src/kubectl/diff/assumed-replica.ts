@@ -1,4 +1,7 @@
-/** A replica's role and follower, starting from the status. Its source answers, and is equal. */
+/**
+ * A replica's role and follower in a forecast, starting from the status. Its source is assumed to
+ * answer and to have equal data.
+ */
 
 import { replicaStatusOf } from '../../operator/api/cluster/replica.ts';
 import { seedOf } from '../../operator/api/cluster/restore.ts';
@@ -43,7 +46,7 @@ export class AssumedReplica {
     return this.#followerHash !== undefined;
   }
 
-  /** The follower runs as the stored manifest, which `input` has, asks for. */
+  /** Assumes that the follower runs as the stored manifest in `input` requests. */
   assumeFollower(input: PlanInput): void {
     const plan = followerPlan(input);
     this.#followerHash = plan && contentHash(plan);
@@ -82,7 +85,10 @@ export class AssumedReplica {
   }
 }
 
-/** The operator also writes a request that it has refused already. */
+/**
+ * A request with a reason is no promotion: the operator also writes requests that it has already
+ * refused.
+ */
 export function isPlannedPromotion(action: Action): boolean {
   if (action.kind !== 'request-promotion') return false;
   return action.request.reason === '' && !action.request.isForced;

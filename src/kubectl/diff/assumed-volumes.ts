@@ -1,4 +1,7 @@
-/** What the operator's writes do to claims, if the storage does all that it is asked. */
+/**
+ * The effect of the operator's writes on claims, assuming that the storage does everything that it
+ * is asked to.
+ */
 
 import { bytesOf } from '../../base/text/quantity.ts';
 import type { EtcdCluster } from '../../operator/api/etcd-cluster.ts';
@@ -10,7 +13,7 @@ import { readVolume } from '../../operator/kubernetes-client/read-objects.ts';
 import { addedRecord } from '../../operator/resources/added-metadata.ts';
 import { memberVolumeClaim, memberVolumePlan } from '../../operator/resources/claim.ts';
 
-/** It is bound once its pod has a node. */
+/** The new claim is bound once its pod has a node. */
 export function newVolume(cluster: EtcdCluster, plan: VolumePlan, id: string): ObservedVolume {
   const volume = readVolume(memberVolumeClaim(cluster, plan));
   return { ...volume, id, modification: undefined };

@@ -1,6 +1,6 @@
 /**
- * The changes that may cut off a client in a way that members cannot see: they know neither its
- * labels, nor its route, nor the name that it has dialed.
+ * The changes that may cut off a client in a way that members cannot predict. Members do not know a
+ * client's labels, its route, or the name that it dialed.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -43,7 +43,9 @@ function exposure(cluster: EtcdCluster) {
   };
 }
 
-/** A Secret of the user's own brings its names with it. */
+/**
+ * A user's own Secret decides the names in its certificate, so the Secret's name stands for them.
+ */
 function namesOf({ spec: { tls } }: EtcdCluster): readonly string[] {
   if (tls?.client === undefined) return [];
   const { extraNames, commonName, source } = tls.client;

@@ -25,9 +25,9 @@ import { declaredUsersOf, observe, settingsOf } from './observe.ts';
 import { lastApplied, specsAfterAppliers } from './removals.ts';
 
 type Consequences = Partial<Forecast> & {
-  /** Those that would be cut off. */
+  /** The clients that would be cut off. */
   readonly clients?: readonly ClientAtRisk[];
-  /** The changes whose effect on clients is not checked, and all who are connected. */
+  /** The changes whose effect on clients is not checked, and all connected clients. */
   readonly possiblyAffected?: {
     readonly by: readonly string[];
     readonly clients: readonly ConnectedClient[];
@@ -36,7 +36,10 @@ type Consequences = Partial<Forecast> & {
   readonly unaskedMembers?: readonly string[];
 };
 
-/** What changes beyond the dry run if this field manager applies the manifest. */
+/**
+ * The further fields that a real apply by this field manager would remove, although the dry run
+ * keeps them.
+ */
 type Removal = { readonly manager: string; readonly fields: readonly string[] };
 
 export type Difference = Consequences & {
@@ -79,7 +82,10 @@ export async function compare(
   };
 }
 
-/** The API server fills in defaults again, so it has the last word on what a removal changes. */
+/**
+ * Tries each removal as a dry run, because the API server fills in defaults again, so a removed
+ * field may not change at all.
+ */
 async function removalsOf(
   { api, flags }: CommandContext,
   resource: Resource,

@@ -29,7 +29,7 @@ export class Effects {
   /** Whether there is no quorum at some moment. */
   hasOutage = false;
 
-  /** Call it before the action is executed. `batch` has its event. */
+  /** Call this before the action is executed. `batch` contains the action's event. */
   note(world: AssumedCluster, action: Action, batch: readonly Action[]): void {
     this.#noteRestore(world);
     if ('volumeName' in action) return this.#noteVolume(world, action);
@@ -49,7 +49,10 @@ export class Effects {
     this.#noteReplica(world, action);
   }
 
-  /** The old data is given up when its members stop, even if the API server refuses the next pod. */
+  /**
+   * The old data counts as lost once its members stop, even if the API server then refuses the next
+   * pod.
+   */
   #noteRestore({ cluster }: AssumedCluster): void {
     const restore = activeRestore(cluster);
     if (restore === undefined) return;
@@ -104,7 +107,7 @@ export class Effects {
 
   #noteVolume({ input }: AssumedCluster, action: Extract<Action, { volumeName: string }>): void {
     const volume = input.observed.volumes.find(({ id }) => id === action.volumeId);
-    // A retained volume expires whatever the manifest says.
+    // Not an effect of the manifest: a retained volume expires whatever the manifest says.
     if (volume?.isRetained && action.kind === 'delete-volume') return;
     if (action.kind === 'own-volume' && !action.isOwned) return;
     const effect = volumeEffects[action.kind];

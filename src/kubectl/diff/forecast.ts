@@ -1,6 +1,6 @@
 /**
  * Says what a manifest would do, by running the operator's own reconcile on a copy of the cluster
- * until that has nothing left to do. So there is no second list of rules to keep in step.
+ * until reconcile has nothing left to do. So there is no second set of rules to keep in step.
  */
 
 import { conditionIn } from '../../operator/api/conditions.ts';
@@ -21,8 +21,8 @@ export type Forecast = {
   /** In the order in which they happen. */
   readonly members: readonly MemberEffect[];
   /**
-   * After a `pause` they go on by themselves. They `start` in a cluster that takes none now, and
-   * are `refused` in a replica that has not taken them before either.
+   * What happens to writes. After a `pause` they resume by themselves. `start` is for a cluster
+   * that accepts none now. `refused` is for a replica that did not accept them before either.
    */
   readonly writes: 'continue' | 'pause' | 'stop' | 'start' | 'refused';
   readonly volumes: readonly VolumeEffect[];
@@ -32,20 +32,27 @@ export type Forecast = {
   readonly notes: readonly string[];
 };
 
-/** Tries the objects that an action leads to at the API server. */
+/** Sends the objects that an action would write to the API server, as a dry run. */
 export type DryRun = (cluster: EtcdCluster, action: Action) => Promise<Refusal | undefined>;
 
-/** Bounds a plan that never settles. The longest, TLS for nine members in memory, has a test. */
+/**
+ * The limit for a plan that never settles. A test checks that the longest plan fits: enabling TLS
+ * for nine members in memory.
+ */
 const PASSES_MAX = 2_000;
-/** A step may only change the status, so one pass without an action is not the end. */
+/**
+ * A step may change only the status, so one pass without an action does not mean that the plan has
+ * ended.
+ */
 const IDLE_PASSES_MIN = 3;
-/** The clock's step doubles with each pass that only waits, so these span weeks. */
+/** The clock's step doubles with each pass that only waits, so this many passes span weeks. */
 const IDLE_PASSES_MAX = 20;
-/** A refused pod ends in a rollback after a while, and these passes span two minutes. */
+/** A refused pod leads to a rollback after a while. This many passes span two minutes. */
 const REFUSED_PASSES_MIN = 7;
 
 /**
- * `input` has the new manifest with the present status and objects, and `before` is the old one.
+ * `input` has the new manifest with the present status and objects. `before` is the cluster with
+ * its old manifest.
  */
 export async function forecast(
   input: StepInput,
@@ -119,7 +126,7 @@ function idlePassesFor(cluster: EtcdCluster, { outcome, status }: ReconcileResul
   return conditionIn(status, 'Stalled')?.status === 'True' ? REFUSED_PASSES_MIN : IDLE_PASSES_MAX;
 }
 
-/** These have no effect on the copy, so reconcile may ask for them again and again. */
+/** These actions have no effect on the copy, so reconcile may ask for them again and again. */
 const unmodelled: readonly Action['kind'][] = ['emit-event', 'compact', 'defragment'];
 
 /** Resolves to whether anything has changed. */

@@ -95,7 +95,8 @@ export async function withSecrets(
   found: Omit<Observed, 'views' | 'streams' | 'failovers'>,
 ): Promise<Observed> {
   const read = await readTlsObjects(reader, cluster, cluster.status?.tlsStages !== undefined);
-  // The default TLS asks no right of the user: the forecast issues certificates of its own.
+  // With only the default TLS, the user needs no right to read Secrets, because the forecast issues
+  // its own certificates.
   const isDefault =
     isPeerUnspecified(cluster) &&
     cluster.spec.tls?.client === undefined &&
@@ -157,8 +158,8 @@ async function readAccess(reader: SecretReader, cluster: EtcdCluster): Promise<O
 }
 
 /**
- * A namespace's admin cannot read the operator's flags, so they are taken from what it has made.
- * Its release is assumed to be the plugin's.
+ * Infers the operator's settings from the objects that it has made, because a namespace's admin
+ * cannot read its flags. The operator's release is assumed to be the plugin's.
  */
 export function settingsOf(
   before: EtcdCluster | undefined,
@@ -175,9 +176,10 @@ export function settingsOf(
     fastFailover: !isTurnedOff,
     addresses: podAddresses,
     advice: kubectlAdvice,
-    // Only the content of objects depends on it, and no forecast shows that.
+    // Any value will do. It affects only the content of objects, which no forecast shows.
     operatorNamespace: 'etcd-operator',
-    // The default policy is forecast only if the user may read the others.
+    // The default NetworkPolicy is forecast only if the user may read the namespace's other
+    // policies.
     runsInPod: foreignPolicies !== undefined && (!before || before.status?.network !== undefined),
   };
 }

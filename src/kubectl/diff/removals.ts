@@ -1,7 +1,7 @@
 /**
  * Finds the fields that a real apply may remove although kubectl's dry run keeps them. Helm and
- * other tools remove the fields that they own, and the first server-side apply takes over those of
- * client-side applies in a second request, which a dry run cannot make.
+ * other tools remove the fields that they own. Also, the first server-side apply takes over the
+ * fields of client-side applies in a second request, which a dry run cannot make.
  */
 
 import type { V1ManagedFieldsEntry } from '@kubernetes/client-node';
@@ -13,7 +13,10 @@ export const lastApplied = 'kubectl.kubernetes.io/last-applied-configuration';
 /** The flags of the dry run. `fieldManager` is empty unless the user has named one. */
 export type ApplyMode = { readonly isServerSide: boolean; readonly fieldManager: string };
 
-/** Helm 3 removes fields without a server-side apply, so only its name tells it from a patch. */
+/**
+ * Helm 3 removes fields without a server-side apply, so only the manager's name distinguishes it
+ * from a patch.
+ */
 const helmManagers = ['helm', 'helm-controller'];
 
 /**
@@ -46,7 +49,10 @@ function specFields(entry: V1ManagedFieldsEntry | undefined): unknown {
   return childOf(entry?.fieldsV1, 'f:spec');
 }
 
-/** kubectl has read the manifest, and the result of its dry run records the fields. */
+/**
+ * The fields of the manifest's spec. The plugin does not read the manifest itself, but kubectl's
+ * dry run records its fields in the result.
+ */
 function manifestSpec({ metadata }: StoredObject, mode: ApplyMode): unknown {
   if (!mode.isServerSide)
     return childOf(JSON.parse(metadata?.annotations?.[lastApplied] ?? '{}'), 'f:spec');

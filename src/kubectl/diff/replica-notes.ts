@@ -1,4 +1,6 @@
-/** The edits of `spec.replica` that lead to no action, or to less than they seem to ask for. */
+/**
+ * Notes on edits of `spec.replica` that have no effect, or less effect than they seem to ask for.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { isReplica, replicaStatusOf } from '../../operator/api/cluster/replica.ts';
@@ -6,7 +8,7 @@ import { seedOf } from '../../operator/api/cluster/restore.ts';
 import type { EtcdCluster } from '../../operator/api/etcd-cluster.ts';
 import { requestedRestore } from '../../operator/core/active-restore.ts';
 
-/** Both have the present status. */
+/** `before` and `after` both have the present status. */
 export function replicaNotes(before: EtcdCluster, after: EtcdCluster): readonly string[] {
   const [old, next] = [before.spec.replica, after.spec.replica];
   const { role, sourceClusterID } = replicaStatusOf(after) ?? {};
