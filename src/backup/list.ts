@@ -26,7 +26,14 @@ revisions and times that can be restored. Use "-w json" for scripts.`,
 };
 
 const headings = [
-  ...['name', 'age', 'revision', 'keys', 'size', 'state', 'cluster', 'history'],
+  'name',
+  'age',
+  'revision',
+  'keys',
+  'size',
+  'state',
+  'cluster',
+  'history',
   'compared',
 ];
 
@@ -80,7 +87,11 @@ function usersLines({ series }: History): readonly string[] {
 function historyJson(all: readonly History[], history: History): object {
   const { id, clusterId, began, parent, end, givenUpMs } = history;
   return {
-    ...{ id, clusterId, began, parent, lastRevision: end },
+    id,
+    clusterId,
+    began,
+    parent,
+    lastRevision: end,
     movedFrom: movedFromOf(all, history),
     isCurrent: currentOf(all).includes(history),
     site: siteOf(history),

@@ -48,8 +48,11 @@ export async function openKubernetes(flags: FlagValues, terminal: Terminal): Pro
   if (!/^[a-z0-9][-a-z0-9]*$/.test(namespace))
     throw new Error(`"${namespace}" is not a valid namespace name`);
   const inPod = (pod: string, container: string, command: readonly string[]) => [
-    ...[`--namespace=${namespace}`, `--container=${container}`, `pod/${pod}`],
-    ...['--', ...command],
+    `--namespace=${namespace}`,
+    `--container=${container}`,
+    `pod/${pod}`,
+    '--',
+    ...command,
   ];
   return {
     context,

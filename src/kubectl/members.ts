@@ -95,9 +95,15 @@ export function connectionTo(
   limitMs: number,
 ): Connection {
   return new Connection({
-    ...{ ...members, endpoints, token: undefined, dialTimeoutMs: limitMs },
-    ...{ keepAliveMs: keepAliveMsMin, keepAliveTimeoutMs: limitMs },
-    ...{ sendBytesMax, receiveBytesMax: -1, userAgent: ownUserAgent },
+    ...members,
+    endpoints,
+    token: undefined,
+    dialTimeoutMs: limitMs,
+    keepAliveMs: keepAliveMsMin,
+    keepAliveTimeoutMs: limitMs,
+    sendBytesMax,
+    receiveBytesMax: -1,
+    userAgent: ownUserAgent,
   });
 }
 

@@ -17,9 +17,15 @@ const { clusterID } = healthy;
 /** Has the status that the operator writes for this record. */
 function standby(fields: Partial<ReplicaRecord> = {}, more: object = {}, status: object = {}) {
   const record = {
-    ...{ sourceId: 'a1', sourceRevision: 42, completeMs: startMs - 7_000, reportMs: startMs },
-    ...{ problem: '', changedUsers: '', unverified: '' },
-    ...{ verified: { revision: 30, atMs: startMs - 300_000 }, ...fields },
+    sourceId: 'a1',
+    sourceRevision: 42,
+    completeMs: startMs - 7_000,
+    reportMs: startMs,
+    problem: '',
+    changedUsers: '',
+    unverified: '',
+    verified: { revision: 30, atMs: startMs - 300_000 },
+    ...fields,
   };
   const spec = { replica: { source, ...more } };
   const role = { clusterId: clusterID, isConfirmed: true, revision: 40, record };

@@ -103,7 +103,12 @@ function memberLines({ members }: Overview): readonly string[] {
   const isRecorded = (one: (typeof members)[number]) => !one.isLive && one.lag !== undefined;
   const rows = members.map((one) => [
     `${one.name}${isRecorded(one) ? '*' : ''}`,
-    ...[one.role, one.phase, one.node, one.zone, one.version, one.lag?.toString()],
+    one.role,
+    one.phase,
+    one.node,
+    one.zone,
+    one.version,
+    one.lag?.toString(),
     ...[one.dbSizeInUse, one.dbSize].map((bytes) => (bytes ? humanBytes(bytes) : '')),
     one.quota
       ? `${Math.round(((one.dbSize ?? 0) * 100) / one.quota)}% of ${humanBytes(one.quota)}`
@@ -130,7 +135,9 @@ function memberLines({ members }: Overview): readonly string[] {
 function prefixLines({ prefixes, arePrefixesLive }: Overview): readonly string[] {
   if (prefixes.length === 0) return [];
   const rows = prefixes.map(({ prefix, mode, sizeBytes, usedBytes, historyBytes, ...rest }) => [
-    ...[printable(prefix), mode, binaryBytes(sizeBytes)],
+    printable(prefix),
+    mode,
+    binaryBytes(sizeBytes),
     usedBytes === undefined
       ? 'counting'
       : `${binaryBytes(usedBytes)} (${Math.floor((usedBytes * 100) / sizeBytes)}%)`,
@@ -153,7 +160,11 @@ function operationLines(
     .flat()
     .map((one) => [
       one === operation ? 'now' : 'queued',
-      ...[one.kind, one.cause, one.member, one.successor, one.phase],
+      one.kind,
+      one.cause,
+      one.member,
+      one.successor,
+      one.phase,
       one.deadline && `${one.deadline} (${distance(one.deadline, nowMs)})`,
     ]);
   const head = ['TURN', 'KIND', 'CAUSE', 'MEMBER', 'SUCCESSOR', 'PHASE', 'DEADLINE'];

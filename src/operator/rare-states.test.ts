@@ -138,7 +138,10 @@ test('a refused claim is named before the nodes that do not respond', () => {
 
 test('the pod of a removed member that keeps new ones out of its zone is named', () => {
   const stuck = on('c1', {
-    ...({ listed: false, workload: false, volume: false, report: false } as const),
+    listed: false,
+    workload: false,
+    volume: false,
+    report: false,
     pod: { isBeingDeleted: true, isReady: false, endsByMs: 0 },
   });
   const more = nodes('a1 a2 b1 c1 c2', { c1: { silentSinceMs: startMs - 3_600_000 } });
@@ -219,7 +222,10 @@ function takingOver(...names: readonly string[]) {
   // Those in `down` do not answer. Returns the old members that the status advises giving up.
   return (seconds: number, down: Record<string, Partial<ObservedPod>>, changed = {}) => {
     const oldMembers = names.map((name) => ({
-      ...{ name, peerUrl: addressOf(one, name).peerUrl, volumeName: name, loss: undefined },
+      name,
+      peerUrl: addressOf(one, name).peerUrl,
+      volumeName: name,
+      loss: undefined,
       pod: { ...podOf(name, ''), ...down[name] },
     }));
     passes.more = { oldMembers };
@@ -257,7 +263,9 @@ function withNewClaim(id: bigint) {
   const seen: ObservedTakeover = {
     statefulSet: { metadata: { uid: 'set' } },
     claims: [{ metadata: { name: 'data-old-0', uid: 'after' } }],
-    ...{ pods: [], services: [], copies: [] },
+    pods: [],
+    services: [],
+    copies: [],
   };
   const state = stateOf(input);
   const member = state.members.find(({ name }) => name === 'old-0');

@@ -241,10 +241,9 @@ async function keepBackups(
   };
   const template = { destination: { pvc: { claimName: 'x' } } };
   const spec = { clusterRef: 'main', schedule: '* * * * *', immediate: true, template };
-  const schedule = { metadata: { namespace: 'db', name: 'often', uid: 'uid' }, ...{ spec } };
-  caches
-    .of(resources.etcdBackupSchedule)
-    ?.put({ ...schedule, ...{ spec: { ...spec, continuous: {} } } });
+  const schedule = { metadata: { namespace: 'db', name: 'often', uid: 'uid' }, spec };
+  const streamed = { ...schedule, spec: { ...spec, continuous: {} } };
+  caches.of(resources.etcdBackupSchedule)?.put(streamed);
   await reconcileSchedule(edge, 'often');
   const owner = { kind: 'CronJob', apiVersion: 'batch/v1', name: 'often', uid: 'uid' };
   for (const [name, isRecorded] of [
@@ -261,7 +260,8 @@ async function keepBackups(
   for (let at = 0; at < 9; at += 1) {
     const labels = { 'etcd-ts.dev/backup-schedule': 'often' };
     const metadata = { namespace: 'db', name: `old-${at}`, uid: `old-${at}`, labels };
-    caches.of(resources.etcdBackup)?.put({ metadata, ...{ status: { phase: 'Failed' } } });
+    const backup = { metadata, status: { phase: 'Failed' } };
+    caches.of(resources.etcdBackup)?.put(backup);
   }
   caches.of(resources.etcdBackupSchedule)?.put({
     ...schedule,

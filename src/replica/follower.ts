@@ -172,7 +172,9 @@ export class Follower {
       requireSource(replica.record, choice.clusterId);
       const position = { revision: replica.revision, isStored: false };
       const feed = new ChangeFeed({ ...position, changes: undefined, completeMs: undefined }, 0, {
-        ...{ clock, stop: AbortSignal.any([this.#over, round.signal]), askMs: turnMs },
+        clock,
+        stop: AbortSignal.any([this.#over, round.signal]),
+        askMs: turnMs,
         frozenMs: Math.max(frozenMs, source.answerMs),
         connect: (bytesMax) => choice.connect(bytesMax),
         recognise: (connection, revision) => this.#recognise(choice, connection, revision),

@@ -24,7 +24,8 @@ test("a follower's step that is logged just after the hold costs no attempt", as
   };
   const atMs = clock.wallMs();
   const replica = {
-    ...{ revision, connection },
+    revision,
+    connection,
     record: { sourceId: 1n, verified: { atMs }, report: { atMs }, reportClockMs: atMs },
     refresh: () => Promise.resolve(),
     unsureLeases: () => Promise.resolve({ revision, ids: new Set() }),

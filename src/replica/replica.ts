@@ -44,7 +44,9 @@ import { startTrial } from './trial.ts';
 import { usersLeftText } from './users.ts';
 
 const quotaFlag = (gib: number, about: string): Flag => ({
-  ...{ name: 'quota-backend-bytes', type: 'integer' as const, about },
+  name: 'quota-backend-bytes',
+  type: 'integer',
+  about,
   initial: String(gib * 2 ** 30),
 });
 
@@ -182,7 +184,12 @@ const root: Command = {
   about: "Keeps a live copy of any etcd. etcdctl's flags and variables name that source",
   flags: rootFlags,
   commands: [
-    ...[trial, seeding, follow, status, checking, promote],
+    trial,
+    seeding,
+    follow,
+    status,
+    checking,
+    promote,
     {
       name: 'options',
       about: 'Prints the flags that every command takes',

@@ -43,7 +43,9 @@ function wantedMember({ flags }: Call): WantedMember {
   const quotaBytes = flags.number('quota-backend-bytes');
   if (quotaBytes === 0) throw badArguments('--quota-backend-bytes must not be 0');
   return {
-    ...{ dataDir: flags.text('data-dir'), walDir: flags.text('wal-dir'), name: flags.text('name') },
+    dataDir: flags.text('data-dir'),
+    walDir: flags.text('wal-dir'),
+    name: flags.text('name'),
     peerUrls: flags.text('initial-advertise-peer-urls'),
     token: flags.text('initial-cluster-token'),
     rootPasswordFile: flags.text(rootPasswordFlag.name),

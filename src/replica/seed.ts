@@ -173,7 +173,9 @@ async function download(
     };
     const path = await scratch.keep(counted()).finally(() => snapshot.close());
     const record: Seed['record'] = {
-      ...{ sourceId: view.clusterId, seededUsers: users, seededMs },
+      sourceId: view.clusterId,
+      seededUsers: users,
+      seededMs,
       sourceEndpoints: (await source.session.settings()).endpoints,
       unverified: 'the source has not compacted since the seed',
       report: { sourceRevision: revision, sourceBytes: snapshot.bytes, mark: JSON.stringify(mark) },

@@ -70,7 +70,11 @@ async function replicaStatus(sides: Sides): Promise<Status> {
       ...(seen instanceof Error ? [refusal ? reported : `${reported}: ${withHint(seen)}`] : []),
     ],
     fields: {
-      ...{ sourceRevision, sourceBytes, storeBytes, users, usersMatch: !hasOtherUsers },
+      sourceRevision,
+      sourceBytes,
+      storeBytes,
+      users,
+      usersMatch: !hasOtherUsers,
       completeUntil: time(report?.completeMs || record.seededMs),
       verifiedRevision: verified?.revision ?? 0,
       ...(unverified !== '' && { unverified }),

@@ -79,9 +79,12 @@ function certificateIn(dir: string, name: string, host: string, isWanted: boolea
   if (!isWanted && !existsSync(files.key)) return undefined;
   if (isFor(files.cert, host)) return files;
   const { certPem, keyPem } = issueCertificate({
-    ...{ subject: { commonName: 'root' }, hosts: [...new Set([...loopback, host])] },
-    ...{ notBefore: new Date(Date.now() - dayMs), notAfter: new Date(Date.now() + 3_650 * dayMs) },
-    ...{ serial: randomBytes(16), forClients: true },
+    subject: { commonName: 'root' },
+    hosts: [...new Set([...loopback, host])],
+    notBefore: new Date(Date.now() - dayMs),
+    notAfter: new Date(Date.now() + 3_650 * dayMs),
+    serial: randomBytes(16),
+    forClients: true,
   });
   rmSync(files.cert, { force: true });
   writeFileSync(files.key, keyPem, { mode: 0o600 });

@@ -41,8 +41,11 @@ export async function startTrial(call: Call, work: Seeding): Promise<Trial> {
   const { login, token } = await work.source.session.settings();
   const serverFlags = call.behindDashes ?? [];
   const { clientUrl, peerUrl, certificate, ...secured } = secure({
-    ...{ dir, clientUrl: given, serverFlags },
-    ...{ hasCertificate: flags.text('cert') !== '', hasLogin: (login ?? token) !== undefined },
+    dir,
+    clientUrl: given,
+    serverFlags,
+    hasCertificate: flags.text('cert') !== '',
+    hasLogin: (login ?? token) !== undefined,
   });
   if (existsSync(join(dataDir, 'member'))) work.say(`going on with the replica in ${dir}`);
   else {
@@ -50,9 +53,13 @@ export async function startTrial(call: Call, work: Seeding): Promise<Trial> {
     await seed(work, { ...member, quotaBytes, rootPasswordFile: '' });
   }
   const member = startMember(join(dir, 'server.log'), [
-    ...[`--name=${name}`, `--data-dir=${dataDir}`, `--quota-backend-bytes=${quotaBytes}`],
-    ...[`--listen-client-urls=${clientUrl}`, `--advertise-client-urls=${clientUrl}`],
-    ...[`--listen-peer-urls=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`],
+    `--name=${name}`,
+    `--data-dir=${dataDir}`,
+    `--quota-backend-bytes=${quotaBytes}`,
+    `--listen-client-urls=${clientUrl}`,
+    `--advertise-client-urls=${clientUrl}`,
+    `--listen-peer-urls=${peerUrl}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
     ...secured.flags,
     ...serverFlags,
   ]);
@@ -64,7 +71,9 @@ export async function startTrial(call: Call, work: Seeding): Promise<Trial> {
   try {
     await Promise.race([member.serving(work.stop), member.failed]);
     return {
-      ...{ ...member, url: clientUrl, replica: await openWhenLed(call, work.stop) },
+      ...member,
+      url: clientUrl,
+      replica: await openWhenLed(call, work.stop),
       tlsFlags: tls.map(([own, value]) => `--${own}=${value}`),
       flags: reaching.map(([own, value]) => `--replica-${own}=${value}`),
     };

@@ -71,8 +71,11 @@ async function startBeside(
   report();
   const [ending, clock] = [new AbortController(), new ManualClock()];
   const running = new Follower({
-    ...{ source: sourceWith(sourceIndexAhead, report, compactRevision), replica, clock },
-    ...{ stop: ending.signal, say: (line: string) => said.push(line) },
+    source: sourceWith(sourceIndexAhead, report, compactRevision),
+    replica,
+    clock,
+    stop: ending.signal,
+    say: (line: string) => said.push(line),
   } as unknown as Sides).run();
   await turns();
   clock.advance(1_000);

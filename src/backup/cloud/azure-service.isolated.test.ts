@@ -80,7 +80,9 @@ test("a workload's token is exchanged only for storage's, whatever the endpoint 
     if (method === 'POST') return json({ access_token: 'granted', expires_in: 3600 });
     const at = `${entra.origin}/${tenant}`;
     return json({
-      ...{ issuer: `${at}/v2.0`, token_endpoint: `${at}/token`, jwks_uri: `${at}/keys` },
+      issuer: `${at}/v2.0`,
+      token_endpoint: `${at}/token`,
+      jwks_uri: `${at}/keys`,
       authorization_endpoint: `${at}/authorize`,
     });
   });
@@ -92,8 +94,10 @@ test("a workload's token is exchanged only for storage's, whatever the endpoint 
   // Azure's webhook sets all but the first, which leaves the machine's identity out.
   const variables = {
     AZURE_TOKEN_CREDENTIALS: 'WorkloadIdentityCredential',
-    ...{ AZURE_TENANT_ID: tenant, AZURE_CLIENT_ID: 'client' },
-    ...{ AZURE_FEDERATED_TOKEN_FILE: tokenFile, AZURE_AUTHORITY_HOST: `${entra.origin}/` },
+    AZURE_TENANT_ID: tenant,
+    AZURE_CLIENT_ID: 'client',
+    AZURE_FEDERATED_TOKEN_FILE: tokenFile,
+    AZURE_AUTHORITY_HOST: `${entra.origin}/`,
   };
   setSdkVariables(variables);
   setDefaultCACertificates([readFileSync(caFile, 'utf8')]);

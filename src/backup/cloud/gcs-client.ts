@@ -27,11 +27,15 @@ export class GcsClient {
     const authClient = givenClient(settings, clientOptions);
     if (authClient === undefined) prepareSdkLogins(ca);
     this.auth = new GoogleAuth({
-      ...{ projectId, scopes, clientOptions },
+      projectId,
+      scopes,
+      clientOptions,
       ...(authClient && { authClient }),
     });
     this.bucket = new Storage({
-      ...{ projectId, authClient: this.auth, retryOptions: { autoRetry: false } },
+      projectId,
+      authClient: this.auth,
+      retryOptions: { autoRetry: false },
       ...(settings.endpoint !== undefined && { apiEndpoint: settings.endpoint }),
       useAuthWithCustomEndpoint: true,
     }).bucket(bucket);

@@ -8,8 +8,15 @@ import { type AccessPoint, accessAt, lostAccessIn, prunableAccess } from './acce
 /** Its auth revision is ten times its number, and it counts from that hour. */
 function file(number: number, first: number, last: number, more: Partial<AccessFile> = {}) {
   const fields = {
-    ...{ series: '2026-12-23T000000Z', number, first, last, fromMs: Date.parse(hour(number)) },
-    ...{ authRevision: 10 * number, isEnabled: true, hasPasswords: true, ...more },
+    series: '2026-12-23T000000Z',
+    number,
+    first,
+    last,
+    fromMs: Date.parse(hour(number)),
+    authRevision: 10 * number,
+    isEnabled: true,
+    hasPasswords: true,
+    ...more,
   };
   return { ...fields, name: accessFileName(fields, false) };
 }

@@ -52,7 +52,11 @@ export function summaryOf(
   const { id, clusterId: clusterID, began, end: revision, givenUpMs } = history;
   const [site, movedFrom] = [siteOf(history), movedFromOf(all, history)];
   return {
-    ...{ id, clusterID, began, revision, time: timeOf(lastStoredMs(history)) },
+    id,
+    clusterID,
+    began,
+    revision,
+    time: timeOf(lastStoredMs(history)),
     ...(!currentOf(all, from.site).some((one) => one.id === id) && { isGivenUp: true }),
     ...(givenUpMs !== undefined && { givenUpAt: timeOf(givenUpMs) }),
     ...(isConcurrent(all, history, from.nowMs) && { isConcurrent: true }),

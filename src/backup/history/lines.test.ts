@@ -21,7 +21,10 @@ function history(number: number, life: Life): History {
   const [id, clusterId] = [`000${number}abcd`, `c${number}`];
   const about = { history: id, clusterId, site: 'site' in life ? life.site : 'db/main' };
   const record = emptyHistory({
-    ...{ format: 1, id, clusterId, began: parent ? 'restored' : 'founded' },
+    format: 1,
+    id,
+    clusterId,
+    began: parent ? 'restored' : 'founded',
     replaces: parent ? { [parent.id]: parent.end } : {},
     ...(parent && { parent: { history: parent.id, revision: revision ?? parent.end } }),
   });

@@ -87,9 +87,18 @@ async function runRewind(call: Call): Promise<void> {
  * them holds a secret.
  */
 const repeatedFlags = [
-  ...['endpoints', 'discovery-srv', 'discovery-srv-name', 'cacert', 'cert', 'key'],
-  ...['insecure-discovery', 'insecure-skip-tls-verify', 'insecure-transport'],
-  ...['identity-file', 'max-txn-ops', 'max-request-bytes'],
+  'endpoints',
+  'discovery-srv',
+  'discovery-srv-name',
+  'cacert',
+  'cert',
+  'key',
+  'insecure-discovery',
+  'insecure-skip-tls-verify',
+  'insecure-transport',
+  'identity-file',
+  'max-txn-ops',
+  'max-request-bytes',
 ];
 
 function undoCommandOf({ flags, session }: Call): string {

@@ -79,7 +79,9 @@ export async function fetchAccess(
 function switchOnly(saved: AccessState, chosen: ChosenAccess | undefined): RestoredAccess {
   const { authRevision = 0, isEnabled = false } = chosen?.file ?? {};
   const state = {
-    ...{ users: [], roles: [], isEnabled: isEnabled || saved.isEnabled },
+    users: [],
+    roles: [],
+    isEnabled: isEnabled || saved.isEnabled,
     authRevision: Math.max(authRevision, saved.authRevision),
   };
   const from = chosen?.file.name ?? fromSnapshot;

@@ -189,8 +189,11 @@ async function restoreMember(
   const { savedAt, keys, hasNoFigures } = plan.backup.metadata;
   const { later, revision } = choice;
   return {
-    ...{ backup: store.location + snapshotFile(plan.backup), savedAt },
-    ...{ clusterId: formatId(identity.clusterId), history: choice.history.id, revision },
+    backup: store.location + snapshotFile(plan.backup),
+    savedAt,
+    clusterId: formatId(identity.clusterId),
+    history: choice.history.id,
+    revision,
     ...(bump.amount > 0 && { bumpedRevision: revision + bump.amount }),
     ...(plan.toRevision === undefined && !hasNoFigures && { keys }),
     ...(movedKeys !== undefined && { keys: movedKeys }),

@@ -168,7 +168,10 @@ async function storeSnapshot(work: Work, opened: Opened, saving: Saving): Promis
     const isBehind = history.backups.some(({ metadata }) => metadata.revision > figures.revision);
     const unwritten: BackupMetadata = {
       ...(recipients.length > 0 ? { format: 2, ...about, recipients } : { format: 1, ...about }),
-      ...{ bytes: snapshot.bytes, sha256: '', mark: seen.mark, site: work.site },
+      bytes: snapshot.bytes,
+      sha256: '',
+      mark: seen.mark,
+      site: work.site,
       protections: work.protections,
       ...(isBehind && { isBehind }),
       ...(request !== '' && { request }),

@@ -48,8 +48,11 @@ function setUp(fakes: readonly Fake[]) {
   const opinion = secondOpinion(
     {
       source: { session: { connect }, answerMs: 0 } as unknown as Source,
-      ...{ view: { clusterId: 1n, members }, member: members[0] as MemberView },
-      ...{ candidates: members, stop: stopping.signal, say: (line) => void said.push(line) },
+      view: { clusterId: 1n, members },
+      member: members[0] as MemberView,
+      candidates: members,
+      stop: stopping.signal,
+      say: (line) => void said.push(line),
     },
     { figures: { revision: 50, hash: 7, compactRevision, keys }, memberId, tookMs: 600_000 },
   );

@@ -141,16 +141,7 @@ export async function probeMember(
   const { clusterId = 0n, revision = 0 } = after.header ?? {};
   // A Go member has no origin, but in a mixed cluster the other members' origins identify the
   // history.
-  const asked = others
-    .filter((one) => one.status !== undefined && one.id !== memberId)
-    .map(({ endpoint }) =>
-      askOnce(source, endpoint, (other) => originAt(other, Date.now() + otherMemberMs)),
-    );
-  const settled = await Promise.allSettled(asked);
-  const answers = settled.map((one) => (one.status === 'fulfilled' ? one.value : undefined));
-  const isAnySilent =
-    others.some((one) => one.status === undefined && one.id !== memberId) ||
-    settled.some((one) => one.status === 'rejected');
+  const { answers, isAnySilent } = await originsOfOthers(source, others, memberId);
   // Check the origin again. The connection may have reconnected to a restarted process with other
   // data.
   if (own !== undefined && own.id !== (await answerOf(memberId, origin))?.id) {
@@ -162,7 +153,11 @@ export async function probeMember(
   const ids = origins.map(({ header, id }) => [formatId(header?.memberId ?? 0n), id] as const);
   const isCurrent = (confirmed?.header?.revision ?? 0) > 0;
   return {
-    ...{ memberId, clusterId: formatId(clusterId), revision, isCurrent, origins },
+    memberId,
+    clusterId: formatId(clusterId),
+    revision,
+    isCurrent,
+    origins,
     lacksOrigins: own !== undefined && isAnySilent,
     term: after.raftTerm,
     mark: {
@@ -185,6 +180,20 @@ export async function probeMember(
         : undefined;
     },
   };
+}
+
+async function originsOfOthers(source: Source, others: readonly MemberView[], memberId: bigint) {
+  const asked = others
+    .filter((one) => one.status !== undefined && one.id !== memberId)
+    .map(({ endpoint }) =>
+      askOnce(source, endpoint, (other) => originAt(other, Date.now() + otherMemberMs)),
+    );
+  const settled = await Promise.allSettled(asked);
+  const answers = settled.map((one) => (one.status === 'fulfilled' ? one.value : undefined));
+  const isAnySilent =
+    others.some((one) => one.status === undefined && one.id !== memberId) ||
+    settled.some((one) => one.status === 'rejected');
+  return { answers, isAnySilent };
 }
 
 /** Undefined for a server that lacks the call, such as Go etcd, and for callers who are not root. */

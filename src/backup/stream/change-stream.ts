@@ -156,7 +156,11 @@ export class ChangeStream {
     // first record, which Go etcd does not reveal otherwise.
     if (started.needsSnapshot) await access.check();
     const feed = new ChangeFeed(started.position, started.fromMs, {
-      ...{ clock, stop: over, askMs: lagMs / 4, frozenMs, troubled },
+      clock,
+      stop: over,
+      askMs: lagMs / 4,
+      frozenMs,
+      troubled,
       connect: (bytesMax) => members.connect(bytesMax),
       recognise: (connection, revision) => this.#recognise(running, connection, revision),
     });
@@ -198,7 +202,13 @@ export class ChangeStream {
     const troubled = (error: Error): void => this.#troubled(error);
     const assertHeld = (): Promise<void> => claim.assertHeld();
     const access = new AccessRecorder(started, {
-      ...{ work, source, members, lagMs, over, troubled, assertHeld },
+      work,
+      source,
+      members,
+      lagMs,
+      over,
+      troubled,
+      assertHeld,
       marks: () => marksOf(running),
       say: (words) => this.#say(words),
       onChange: () => {
@@ -207,8 +217,13 @@ export class ChangeStream {
       },
     });
     const writer = new ChangesWriter({
-      ...{ work, clusterId: members.clusterId, series: started.name, holdMs: lagMs / 2, troubled },
-      ...{ mergeEveryFiles, assertHeld },
+      work,
+      clusterId: members.clusterId,
+      series: started.name,
+      holdMs: lagMs / 2,
+      troubled,
+      mergeEveryFiles,
+      assertHeld,
       ttlsOf: (leases) => members.ttlsOf(leases),
       recordAccess: (revision) => access.check(revision),
     });

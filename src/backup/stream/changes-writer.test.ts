@@ -9,7 +9,11 @@ import { ClaimLost } from './stream-claim.ts';
 test('a writer that has lost its claim releases the feed that waits for room', async (t) => {
   const writer = new ChangesWriter({
     work: { clock: new ManualClock() } as Partial<Work> as Work,
-    ...{ clusterId: '1', series: 's', holdMs: 0, mergeEveryFiles: 10, troubled: () => {} },
+    clusterId: '1',
+    series: 's',
+    holdMs: 0,
+    mergeEveryFiles: 10,
+    troubled: () => {},
     ttlsOf: async () => new Map(),
     recordAccess: async () => {},
     assertHeld: () => Promise.reject(new ClaimLost()),
@@ -33,8 +37,14 @@ test('the users are recorded before the keys that were written under them', asyn
   const work = { clock: new ManualClock(), store: { write }, encryption: { recipients: [] } };
   const writer = new ChangesWriter({
     work: work as unknown as Work,
-    ...{ clusterId: '1', series: 's', holdMs: 0, mergeEveryFiles: 10, troubled: () => {} },
-    ...{ ttlsOf: async () => new Map(), recordAccess, assertHeld: async () => {} },
+    clusterId: '1',
+    series: 's',
+    holdMs: 0,
+    mergeEveryFiles: 10,
+    troubled: () => {},
+    ttlsOf: async () => new Map(),
+    recordAccess,
+    assertHeld: async () => {},
   });
   for (const revision of [2, 3]) await writer.add({ revision, changes: [], atMs: 0, isOld: false });
   writer.close();

@@ -48,7 +48,13 @@ export async function doWork<S extends Store | undefined>(
     };
     const scratch = new DiskScratch();
     await run({
-      ...{ store, encryption, scratch, clock: systemClock, machine: machine(), stop, progress },
+      store,
+      encryption,
+      scratch,
+      clock: systemClock,
+      machine: machine(),
+      stop,
+      progress,
       site: maybeSite(call.session.environment[siteVariable]),
       protections: maybeProtections(call.session.environment[protectionsVariable]),
       print: hiding((line) => output.lines([line])),

@@ -71,7 +71,9 @@ older backup.`,
     },
     { name: 'to', type: 'text', about: places },
     { name: 'unencrypted', type: 'bool', about: 'Do not encrypt, even beside encrypted backups' },
-    ...[scheduleFlag, ...placeFlags, ...waitFlags],
+    scheduleFlag,
+    ...placeFlags,
+    ...waitFlags,
   ],
   async run(call) {
     const { api, namespace, flags } = call;

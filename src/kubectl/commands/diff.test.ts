@@ -43,7 +43,9 @@ test('kubectl etcd diff', async (t) => {
     const api = { get: server.get.bind(server), list, create };
     const json = JSON.stringify({ ...stored, spec: { ...stored?.spec, ...spec } });
     const kubernetes = {
-      ...{ api, namespace: 'elsewhere', dryRun: async () => ({ json, ...answers }) },
+      api,
+      namespace: 'elsewhere',
+      dryRun: async () => ({ json, ...answers }),
       forward: () => Promise.reject(new Error('no tunnel')),
     } as unknown as Kubernetes;
     const said: unknown[] = [];
@@ -113,7 +115,7 @@ test('kubectl etcd diff', async (t) => {
       kind: 'Secret',
       metadata: { namespace: 'db', name: 'login' },
     };
-    server.store(resources.secret, { ...secret, ...{ data: { password: 'OLD' } } });
+    server.store(resources.secret, { ...secret, data: { password: 'OLD' } });
     const json = JSON.stringify({ items: [{ ...secret, data: { password: 'PLANTED' } }] });
     const text =
       (await diff({}, { json })) + (await diff({ etcdOptions: ['--host-whitelist=PLANTED'] }));

@@ -60,7 +60,8 @@ After a refusal the request is withdrawn, and without --force also after a timeo
       type: 'text',
       about: "The fingerprint of the source's changed users, from the status",
     },
-    ...[yesFlag, ...waitFlags],
+    yesFlag,
+    ...waitFlags,
   ],
   async run(call) {
     const acknowledgeUsers = call.flags.text('acknowledge-users') || undefined;
@@ -266,7 +267,10 @@ function resultLines(cluster: Cluster): readonly string[] {
     `1. Point the clients at this cluster: ${status.endpoints.client}`,
     '2. Stop the source, or make it the standby. Nothing else keeps a client from using it.',
     `3. Put this into the manifest that you keep${instead}, or remove spec.replica once the source is stopped:`,
-    ...['spec:', '  replica:', '    promote:', `      clusterID: "${status.clusterID}"`],
+    'spec:',
+    '  replica:',
+    '    promote:',
+    `      clusterID: "${status.clusterID}"`,
   ];
 }
 

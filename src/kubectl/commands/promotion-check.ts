@@ -24,7 +24,10 @@ export async function checkPromotion(call: CommandContext, { name }: Cluster): P
   const own = (container.args ?? []).filter((one) => !one.startsWith('--listen-status='));
   const users = flags.text('acknowledge-users');
   const command = [
-    ...['etcd-ts', 'replica', 'check', ...own.map(expanded)],
+    'etcd-ts',
+    'replica',
+    'check',
+    ...own.map(expanded),
     ...(users ? [`--acknowledge-users=${users}`] : []),
   ];
   const options = { container: backupContainer, timeoutMs: flags.number('timeout') };

@@ -35,7 +35,8 @@ export const recover: Command = {
       type: 'bool',
       about: 'Recover from the member although a backup has later writes',
     },
-    ...[yesFlag, ...waitFlags],
+    yesFlag,
+    ...waitFlags,
   ],
   async run(call) {
     if (call.flags.isOn('acknowledge')) await acknowledge(call, await findCluster(call));

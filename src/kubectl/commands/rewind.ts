@@ -36,8 +36,16 @@ const points = ['to-revision', 'to-time', 'backup', 'latest', 'file'];
 const selectors = ['schedule', 'cluster-id', 'history'];
 /** These mean the same as in `etcd-ts backup rewind`. */
 const sharedFlags = [
-  ...['prefix', neighboursFlag.name, 'yes', 'dry-run', 'quiet-period', 'max-txn-ops'],
-  ...['encrypt-to', 'recipients-file', 'unencrypted', 'identity-file'],
+  'prefix',
+  neighboursFlag.name,
+  'yes',
+  'dry-run',
+  'quiet-period',
+  'max-txn-ops',
+  'encrypt-to',
+  'recipients-file',
+  'unencrypted',
+  'identity-file',
 ];
 
 export const rewind: Command = {

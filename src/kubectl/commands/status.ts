@@ -100,7 +100,12 @@ async function watch(
 function newsOf({ status }: Cluster): string {
   const { phase, operation, queuedOperations, takeover, warnings, conditions, members } = status;
   return JSON.stringify([
-    ...[phase, operation, queuedOperations, takeover?.phase, status.replica?.role, warnings],
+    phase,
+    operation,
+    queuedOperations,
+    takeover?.phase,
+    status.replica?.role,
+    warnings,
     status.remedies?.map(({ command }) => command),
     conditions.map((one) => [one.type, one.status, one.reason]),
     members.map((one) => [one.name, one.role, one.phase, one.state]),

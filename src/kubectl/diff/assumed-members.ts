@@ -129,8 +129,13 @@ export class AssumedMembers {
       leader: (hasQuorum && this.#list.get(this.#leader ?? '')?.id) || 0n,
       term: this.#highest('raftTerm'),
       revision: this.revision,
-      ...{ raftIndex: index, raftAppliedIndex: index, dbSize: size, dbSizeInUse: size },
-      ...{ version: '', alarms: [], errors: [] },
+      raftIndex: index,
+      raftAppliedIndex: index,
+      dbSize: size,
+      dbSizeInUse: size,
+      version: '',
+      alarms: [],
+      errors: [],
     };
     const memberList = { isConfirmed: hasQuorum, members: [...this.#list.values()] };
     return [...this.#list].map(([memberName, { id: memberId, isLearner }]) => {

@@ -30,7 +30,12 @@ export function nextPod(
   const { waitingSinceMs: _, ...blank } = readPod({}, false);
   return {
     ...blank,
-    ...{ memberName, uid, name: podName(workload.name), templateHash, tls, tolerations },
+    memberName,
+    uid,
+    name: podName(workload.name),
+    templateHash,
+    tls,
+    tolerations,
     revision: workload.revision ?? '',
     nodeName: nodeName ?? '',
     isReady: nodeName !== undefined,

@@ -15,8 +15,13 @@ import { contentHash } from '../../operator/resources/content-hash.ts';
 import type { AssumedMembers } from './assumed-members.ts';
 
 const seeded: ReplicaRecord = {
-  ...{ sourceId: '', sourceRevision: 0, completeMs: 0, reportMs: 0 },
-  ...{ problem: '', changedUsers: '', unverified: '' },
+  sourceId: '',
+  sourceRevision: 0,
+  completeMs: 0,
+  reportMs: 0,
+  problem: '',
+  changedUsers: '',
+  unverified: '',
 };
 
 export class AssumedReplica {

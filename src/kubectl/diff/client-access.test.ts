@@ -68,7 +68,11 @@ test('each connected client is named once', () => {
   const login = { ...group, hasLogin: true, user: 'shop', addresses: ['10.0.0.1'] };
   const clients = connectedClients([{ groups: [group] }, { groups: [login, group] }]);
   const lines = renderDifference({
-    ...{ kind: 'EtcdCluster', namespace: 'db', name: 'main', change: 'update', fields: [] },
+    kind: 'EtcdCluster',
+    namespace: 'db',
+    name: 'main',
+    change: 'update',
+    fields: [],
     possiblyAffected: { by: ['the Service'], clients },
   });
   assert.equal(lines.at(-1)?.trim(), 'possibly affected: 10.0.0.2, "shop" at 10.0.0.1');

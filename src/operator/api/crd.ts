@@ -35,7 +35,9 @@ export function crdOf(resource: Resource) {
     storage: true,
     subresources: { status: {}, ...resource.subresources },
     additionalPrinterColumns: resource.columns.map(([name, type, jsonPath, priority]) => ({
-      ...{ name, type, jsonPath },
+      name,
+      type,
+      jsonPath,
       ...(priority && { priority }),
     })),
     schema: { openAPIV3Schema: rootSchema(resource) },

@@ -13,8 +13,13 @@ function refusalFor(cluster: string) {
   const [namespace, name] = [`${cluster}.metadata.namespace`, `${cluster}.metadata.name`];
   const patch = JSON.stringify({ spec: { deletionProtection: false } });
   const parts = [
-    ...[`'${clusterKind} '`, name, "' has spec.deletionProtection. To turn that off: '"],
-    ...["'kubectl patch etcdcluster -n '", namespace, "' '", name],
+    `'${clusterKind} '`,
+    name,
+    "' has spec.deletionProtection. To turn that off: '",
+    "'kubectl patch etcdcluster -n '",
+    namespace,
+    "' '",
+    name,
     JSON.stringify(` --type=merge -p '${patch}'`),
   ];
   return { messageExpression: parts.join(' + '), reason: 'Forbidden' };

@@ -102,18 +102,36 @@ export const clusterSpec = checked(
 ).transform((spec) => withCompactionOptions(withoutEtcdVersion(spec)));
 
 const common = commonStatus([
-  ...(['Available', 'Progressing', 'Degraded', 'StorageHealthy', 'TLSReady', 'AuthReady'] as const),
-  ...(['QuorumLost', 'DataLossPossible', 'BackupReady', 'Hibernated', 'Fenced'] as const),
+  'Available',
+  'Progressing',
+  'Degraded',
+  'StorageHealthy',
+  'TLSReady',
+  'AuthReady',
+  'QuorumLost',
+  'DataLossPossible',
+  'BackupReady',
+  'Hibernated',
+  'Fenced',
   'MonitoringReady',
   'FaultTolerant',
-  ...(['Following', 'Verified', 'UsersMatch'] as const),
+  'Following',
+  'Verified',
+  'UsersMatch',
   ...kstatusTypes,
 ]);
 
 export const clusterPhases = [
-  ...(['Creating', 'Restoring', 'Healthy', 'Progressing', 'Degraded', 'QuorumLost'] as const),
-  ...(['Paused', 'Hibernated', 'Deleting'] as const),
-];
+  'Creating',
+  'Restoring',
+  'Healthy',
+  'Progressing',
+  'Degraded',
+  'QuorumLost',
+  'Paused',
+  'Hibernated',
+  'Deleting',
+] as const;
 
 export const clusterStatus = reported('The observed state of the cluster.', {
   observedGeneration: common.observedGeneration,

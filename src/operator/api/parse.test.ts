@@ -234,8 +234,12 @@ test('words that kubectl reads as yes or no mean the same in a file', () => {
     return parsed.kind === 'cluster' && parsed.cluster.spec.fastFailover.enabled;
   };
   assert.deepEqual(['no', 'off', false, 'yes', true, null].map(isOn), [
-    ...[false, false, false],
-    ...[true, true, true],
+    false,
+    false,
+    false,
+    true,
+    true,
+    true,
   ]);
 });
 

@@ -21,8 +21,15 @@ export type ParsedCluster =
 
 /** The other standard fields that `kubectl get -o yaml` may print. */
 const unreadMetadata = [
-  ...['labels', 'generateName', 'resourceVersion', 'finalizers'],
-  ...['deletionGracePeriodSeconds', 'ownerReferences', 'managedFields', 'selfLink', 'clusterName'],
+  'labels',
+  'generateName',
+  'resourceVersion',
+  'finalizers',
+  'deletionGracePeriodSeconds',
+  'ownerReferences',
+  'managedFields',
+  'selfLink',
+  'clusterName',
 ];
 
 const metadataSchema = z

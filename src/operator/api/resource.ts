@@ -75,6 +75,12 @@ export function commonStatus<const T extends string>(conditionTypes: readonly T[
   };
 }
 
+/** One of our resources as the API server returns it, before its spec and status are parsed. */
+export type StoredResource = KubernetesObject & {
+  readonly spec?: unknown;
+  readonly status?: unknown;
+};
+
 export type ObjectMetadata = ReturnType<typeof metadataOf>;
 
 export function metadataOf({ metadata }: KubernetesObject) {

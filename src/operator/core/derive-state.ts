@@ -37,10 +37,10 @@ import { tlsStateOf } from './template/tls-stages.ts';
 import { judgeMembers } from './verdict.ts';
 import { localEntryOf } from './voting-status.ts';
 
-/** Joins the observations by member.  */
+/** Joins the observations by member. */
 export function stateOf(seen: StepInput): ClusterState {
   const input = withoutAbortedBootstrap(seen);
-  const { cluster, observed, nowMs } = input;
+  const { cluster, observed } = input;
   const reports = reportsIn(observed);
   const membership = membershipOf(reports);
   const list = membership.kind === 'confirmed' ? membership.members : undefined;
@@ -53,40 +53,22 @@ export function stateOf(seen: StepInput): ClusterState {
   const hasLeader = list !== undefined && leaderId !== 0n;
   const electing = !hasLeader && isElecting(input, membership);
   const kept = keptForVoters(input, membership);
-  const facts = [...memberNames(input, list, kept)].map(([name, listed]): MemberFacts => {
-    const isOfMember = ({ memberName }: { readonly memberName: string }) => memberName === name;
-    const view = observed.views.find(isOfMember);
-    const report = view?.kind === 'reported' ? view.report : undefined;
-    const workload = observed.workloads.find(isOfMember);
-    const own = volumeOf(observed.volumes.filter(isOfMember), listed, workload, membership);
-    const volume = own ?? (workload ? undefined : kept.find(isOfMember));
-    const old = observed.oldMembers?.find((one) => one.name === name);
-    const newest = old?.pod ?? newestPod(observed.pods.filter(isOfMember), workload);
-    const isNew = !hasFormed || listed?.name === '' || volume?.state === 'pending';
-    const pod = isNew && volume?.refusal === undefined ? withGrace(newest, nowMs) : newest;
-    const identity = identityOf(input, name);
-    const streamed = openStreamReportOf(observed, pod);
-    const found = {
-      ...{ name, listed, workload, volume, pod, view, report, old, identity },
-      entry: listed ?? localEntryOf({ name, report, identity, old }, membership),
-      isRemoved: list !== undefined && listed === undefined,
-      logEnd: streamed ? { term: streamed.lastTerm, index: streamed.lastIndex } : report?.logEnd,
-      outage: streamed?.outage,
-      damage: undefined,
-      // A broken stream counts too, because the full volume may have ended the process.
-      fullVolumeBytes: lastReportOf(observed, pod)?.fullVolumeBytes,
-      isLeader: listed !== undefined && leaderId !== 0n && listed.id === leaderId,
-      isLearner: listed?.isLearner ?? report?.isLearner ?? false,
-      isUpdated: workload !== undefined && isUpdated(cluster, wanted, workload, volume),
-    };
-    return { ...found, damage: damageOf(input, found, streamed) };
-  });
+  const known = { membership, list, leaderId, hasFormed, kept, wanted };
+  const facts = [...memberNames(input, list, kept)].map(([name, listed]) =>
+    memberFacts(input, name, listed, known),
+  );
   const hasQuorumOrElection = hasLeader || electing;
   const around = { membership, tls, term, leaderId, leaderIndex, hasQuorumOrElection };
   const members = judgeMembers(input, facts.sort(byOrdinal), around);
   const restored = observed.pods.find((one) => one.restored !== undefined)?.restored;
   return {
-    ...{ hasFormed, membership, list, members, term, leaderIndex, tls },
+    hasFormed,
+    membership,
+    list,
+    members,
+    term,
+    leaderIndex,
+    tls,
     lifecycle: lifecycleOf(input, members, hasFormed),
     takeover: takeoverPhaseOf(cluster),
     ...wanted,
@@ -96,6 +78,56 @@ export function stateOf(seen: StepInput): ClusterState {
     isLoginRefused: isLoginRefused(observed),
     leader: members.find(({ isLeader }) => isLeader),
   };
+}
+
+/** What is known about the cluster as a whole before its members are looked at. */
+type ClusterFacts = Pick<ClusterState, 'membership' | 'list' | 'hasFormed'> & {
+  readonly leaderId: bigint;
+  readonly kept: readonly ObservedVolume[];
+  readonly wanted: Pick<ClusterState, 'template' | 'templateHash'>;
+};
+
+function memberFacts(
+  input: StepInput,
+  name: string,
+  listed: ListedMember | undefined,
+  { membership, list, leaderId, hasFormed, kept, wanted }: ClusterFacts,
+): MemberFacts {
+  const { cluster, observed, nowMs } = input;
+  const isOfMember = ({ memberName }: { readonly memberName: string }) => memberName === name;
+  const view = observed.views.find(isOfMember);
+  const report = view?.kind === 'reported' ? view.report : undefined;
+  const workload = observed.workloads.find(isOfMember);
+  const own = volumeOf(observed.volumes.filter(isOfMember), listed, workload, membership);
+  const volume = own ?? (workload ? undefined : kept.find(isOfMember));
+  const old = observed.oldMembers?.find((one) => one.name === name);
+  const newest = old?.pod ?? newestPod(observed.pods.filter(isOfMember), workload);
+  const isNew = !hasFormed || listed?.name === '' || volume?.state === 'pending';
+  const pod = isNew && volume?.refusal === undefined ? withGrace(newest, nowMs) : newest;
+  const identity = identityOf(input, name);
+  const streamed = openStreamReportOf(observed, pod);
+  const found = {
+    name,
+    listed,
+    workload,
+    volume,
+    pod,
+    view,
+    report,
+    old,
+    identity,
+    entry: listed ?? localEntryOf({ name, report, identity, old }, membership),
+    isRemoved: list !== undefined && listed === undefined,
+    logEnd: streamed ? { term: streamed.lastTerm, index: streamed.lastIndex } : report?.logEnd,
+    outage: streamed?.outage,
+    damage: undefined,
+    // A broken stream counts too, because the full volume may have ended the process.
+    fullVolumeBytes: lastReportOf(observed, pod)?.fullVolumeBytes,
+    isLeader: listed !== undefined && leaderId !== 0n && listed.id === leaderId,
+    isLearner: listed?.isLearner ?? report?.isLearner ?? false,
+    isUpdated: workload !== undefined && isUpdated(cluster, wanted, workload, volume),
+  };
+  return { ...found, damage: damageOf(input, found, streamed) };
 }
 
 /**

@@ -10,10 +10,8 @@ import type { ReconcileResult } from './pass.ts';
 const destination = { pvc: { claimName: 'backups' } };
 const nightly = readEtcdBackup({
   metadata: { name: 'nightly' },
-  ...{
-    spec: { clusterRef: 'main', destination },
-    status: { phase: 'Completed', clusterID: 'c1', savedTime: '2026-10-01', location: 'pvc://b/n' },
-  },
+  spec: { clusterRef: 'main', destination },
+  status: { phase: 'Completed', clusterID: 'c1', savedTime: '2026-10-01', location: 'pvc://b/n' },
 });
 
 const waiting = (reason: string) =>

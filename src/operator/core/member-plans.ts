@@ -40,7 +40,11 @@ export function memberPlan(
   const { image } = kept ?? state.template;
   const restoreImage = backupImage(cluster, image, input.settings.defaultImage);
   return {
-    ...{ name, bootstrap, volumeId, ...identity, ...state.template },
+    name,
+    bootstrap,
+    volumeId,
+    ...identity,
+    ...state.template,
     // A member on an empty disk must find its own URL in its initial cluster list.
     peerUrl: initial.startsWith('https:') ? securedUrl(peerUrl) : plainUrl(peerUrl),
     ...quotaOf(input, name),

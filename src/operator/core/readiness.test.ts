@@ -67,8 +67,11 @@ test('a full store that nothing remedies is Stalled after ten minutes', () => {
 const crashing = (more: object): MemberOptions => ({
   report: false,
   pod: {
-    ...{ isReady: false, container: { state: 'waiting', reason: 'CrashLoopBackOff' } },
-    ...{ restartCount: 3, endedMs: 0, ...more },
+    isReady: false,
+    container: { state: 'waiting', reason: 'CrashLoopBackOff' },
+    restartCount: 3,
+    endedMs: 0,
+    ...more,
   },
 });
 const killed = { lastEnd: 'OOMKilled (exit code 137)' };

@@ -49,8 +49,14 @@ const late = 'DeadlineExceeded';
  * The reasons of work during which a ready cluster stays Ready, unless its manifest has changed.
  */
 const routine = [
-  ...['Defragmenting', 'TrackingVolumes', 'ExpandingVolumes', 'ApplyingServices'],
-  ...['IssuingCertificates', 'ChangingAccess', 'HoldingRestarts', 'Paused'],
+  'Defragmenting',
+  'TrackingVolumes',
+  'ExpandingVolumes',
+  'ApplyingServices',
+  'IssuingCertificates',
+  'ChangingAccess',
+  'HoldingRestarts',
+  'Paused',
 ];
 
 /** These warn of certificates that are still valid. */
@@ -78,8 +84,14 @@ const blocking = ['NotPermitted', 'NameTaken', 'SecretInvalid', 'NoLogins'];
 const notFollowing = ['ReplicaStopped', 'SourceReplaced', 'SourceRemoved'];
 /** Waiting does not fix these either, unless cert-manager is about to issue another certificate. */
 const badCertificate = [
-  ...['SecretIncomplete', 'KeyMismatch', 'Expired', 'WrongUsage', 'NamesMissing'],
-  ...['UnknownAuthority', 'NoAuthority', 'AuthorityWithdrawn'],
+  'SecretIncomplete',
+  'KeyMismatch',
+  'Expired',
+  'WrongUsage',
+  'NamesMissing',
+  'UnknownAuthority',
+  'NoAuthority',
+  'AuthorityWithdrawn',
 ];
 
 function needsPerson({ spec: { tls } }: EtcdCluster, { reason }: Cause): boolean {

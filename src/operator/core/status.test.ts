@@ -406,7 +406,9 @@ test('a pod whose new claim is not bound yet raises a warning only after 30 s, a
   const pod = { metadata: { creationTimestamp: new Date(startMs) }, status: { conditions } };
   const { container, waitingSinceMs = 0 } = readPod(pod, false);
   const joining: MemberOptions = {
-    ...{ listed: { isLearner: true, name: '' }, report: false, volume: { state: 'pending' } },
+    listed: { isLearner: true, name: '' },
+    report: false,
+    volume: { state: 'pending' },
     pod: { isReady: false, container, waitingSinceMs },
   };
   const passes = new Passes({ size: 4 }, { ...healthy3, 'main-3': joining });

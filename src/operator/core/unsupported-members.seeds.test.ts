@@ -47,7 +47,9 @@ async function formed(spec: object = {}) {
 test('a cluster of 0.7 names its step, keeps its certificates, users and backups, and is upgraded', async () => {
   const updateStrategy = { backup: { scheduleRef: 'nightly' } };
   const { world, run, status, warning, images, upgrade } = await formed({
-    ...{ tls: { peer: {}, client: {} }, auth: { enabled: true }, updateStrategy },
+    tls: { peer: {}, client: {} },
+    auth: { enabled: true },
+    updateStrategy,
   });
   world.mayBackupsFail = false;
   assert.match(warning()?.message ?? '', /v0\.7\.0, and the operator supports only 0\.9 or later/);

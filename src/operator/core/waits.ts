@@ -46,7 +46,9 @@ export const awaitHealth = requester({ order: 'Health' }, (input) =>
   input.state.members
     .filter((one) => one.listed !== undefined && !isHealthy(one))
     .map((member) => ({
-      ...{ ...waiting, cause: 'Health', ...memberSubject(member) },
+      ...waiting,
+      cause: 'Health',
+      ...memberSubject(member),
       outcome: blockedBy('WaitingForHealth', withReason(member)),
     })),
 );

@@ -163,7 +163,7 @@ export class ObjectCache<T extends KubernetesObject> {
     for (const name of returning) this.#evicted.delete(name);
     const listVersion = numberOf(resourceVersion);
     const listed = new Set(items.map((item) => nameOf(item).join('/')));
-    for (const [key, { object, learnedAt }] of [...this.#objects]) {
+    for (const [key, { object, learnedAt }] of Array.from(this.#objects)) {
       if (listed.has(key)) continue;
       if (namespace !== '' && object.metadata?.namespace !== namespace) continue;
       if (learnedAt > since && versionOf(object) > listVersion) continue;

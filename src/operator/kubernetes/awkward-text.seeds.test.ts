@@ -15,9 +15,31 @@ import { seededRandom } from '../../base/random.ts';
 const seed = testSeed();
 const escape = '../../other/secrets/db';
 const awkward = [
-  ...[escape, '..', '%2e%2e%2fx', '..\\..\\x', 'x?watch=1', 'x#y', 'main/x', '', 'x,y!=z', '-A'],
-  ...['x; $(y) `z`', `"'}{{`, 'x\ny', '\0', '\u001b[2J', '\ud800', 'Ü', 'x'.repeat(300)],
-  ...['__proto__', 'constructor', 'null', '{}', '-1', '4294967295', 'other'],
+  escape,
+  '..',
+  '%2e%2e%2fx',
+  '..\\..\\x',
+  'x?watch=1',
+  'x#y',
+  'main/x',
+  '',
+  'x,y!=z',
+  '-A',
+  'x; $(y) `z`',
+  `"'}{{`,
+  'x\ny',
+  '\0',
+  '\u001b[2J',
+  '\ud800',
+  'Ü',
+  'x'.repeat(300),
+  '__proto__',
+  'constructor',
+  'null',
+  '{}',
+  '-1',
+  '4294967295',
+  'other',
 ];
 
 const old = objectsOf(

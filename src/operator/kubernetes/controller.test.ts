@@ -94,7 +94,7 @@ class Bench {
     const now = (): object => (this.server.objects.get(path) as { spec: object }).spec;
     const before = now();
     const object = this.server.objects.get(path);
-    this.server.store(resource, { ...object, ...{ spec: { ...before, ...fields } } });
+    this.server.store(resource, { ...object, spec: { ...before, ...fields } });
     return { before, now };
   }
 

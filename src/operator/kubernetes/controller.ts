@@ -72,7 +72,10 @@ export class Controller {
     const caches = new ClusterCaches({
       budget,
       onEviction,
-      ...{ namespaces, client, clock, log: log.child('operator/informers') },
+      namespaces,
+      client,
+      clock,
+      log: log.child('operator/informers'),
       onChange: (key) => {
         this.#runners.get(key)?.changed();
         this.#queue.add(key);

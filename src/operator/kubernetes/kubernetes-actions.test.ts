@@ -358,13 +358,11 @@ test('a volume that was replaced meanwhile is neither changed nor noted as refus
   bench.stored.set(claimPath, withUid('another'));
   bench.refuse = () => new KubernetesError(422, 'Invalid', 'metadata.uid: field is immutable');
   await bench.actions.execute(cluster, {
-    ...{
-      kind: 'grow-volume',
-      memberName: 'main-0',
-      volumeId: 'disk',
-      volumeName: 'data-main-0-0',
-      sizeRequest: '9Gi',
-    },
+    kind: 'grow-volume',
+    memberName: 'main-0',
+    volumeId: 'disk',
+    volumeName: 'data-main-0-0',
+    sizeRequest: '9Gi',
   } as const);
   assert.equal(bench.calls.length, 1);
   const known = bench.known(resources.volumeClaim, { namespace: 'db', name: 'data-main-0-0' });

@@ -47,8 +47,11 @@ export function isWorthWriting(
 }
 
 const replicaFigures = {
-  ...{ revision: 0, sourceRevision: 0, lagSeconds: 0 },
-  ...{ verifiedRevision: 0, verifiedTime: '' },
+  revision: 0,
+  sourceRevision: 0,
+  lagSeconds: 0,
+  verifiedRevision: 0,
+  verifiedTime: '',
 };
 
 /**

@@ -71,9 +71,16 @@ export type LocalClusterOptions = {
 
 /** Hidden events: those about Kubernetes objects, and those that are printed in another form. */
 const hiddenEvents: ReadonlySet<string> = new Set([
-  ...['ServiceApplied', 'DisruptionBudgetApplied', 'PassedOver'],
-  ...['Refused', 'EvenSize', 'RestoreNotStarted', 'MemberSilent', 'StoreDamaged'],
-  ...['QuotasApplied', ...Object.keys(warningSections['Prefix quotas'])],
+  'ServiceApplied',
+  'DisruptionBudgetApplied',
+  'PassedOver',
+  'Refused',
+  'EvenSize',
+  'RestoreNotStarted',
+  'MemberSilent',
+  'StoreDamaged',
+  'QuotasApplied',
+  ...Object.keys(warningSections['Prefix quotas']),
 ]);
 
 /**
@@ -262,7 +269,11 @@ export class LocalCluster implements Platform {
       return [{ memberName, podUid, ...urls, isRunning: true }];
     });
     return {
-      ...{ pods, targets, takenNames: [], keptVolumes: [], foreignObjects: [] },
+      pods,
+      targets,
+      takenNames: [],
+      keptVolumes: [],
+      foreignObjects: [],
       objects: this.#state.objects,
       workloads: this.#state.workloads.map(observedWorkload),
       volumes: this.#volumes.observed(),
@@ -502,7 +513,15 @@ async function isMemberReady(plan: MemberPlan): Promise<boolean> {
 function observedWorkload({ uid, plan }: LocalWorkload): ObservedWorkload {
   const { name, ordinal, bootstrap, templateHash, image, volumeId, tls, recovery } = plan;
   return {
-    ...{ name, uid, ordinal, bootstrap, templateHash, image, volumeId, tls, recovery },
+    name,
+    uid,
+    ordinal,
+    bootstrap,
+    templateHash,
+    image,
+    volumeId,
+    tls,
+    recovery,
     memberName: name,
     // 0.2.0 and earlier recorded no pod template.
     template: plan.podTemplate && templateIn(plan),

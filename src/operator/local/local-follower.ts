@@ -48,7 +48,9 @@ export class LocalFollower {
       password: follower.password ? this.#folderOf(follower.password.name) : '',
     });
     const plan = {
-      ...{ memberName: name, templateHash: hash, command },
+      memberName: name,
+      templateHash: hash,
+      command,
       args: [...leading, 'replica', 'follow', ...flags, `--status-file=${this.#statusFile}`],
       logFile: join(dir, `${name}.log`),
       recordFile: recordFileOf(dir, name),

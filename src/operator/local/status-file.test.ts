@@ -68,7 +68,10 @@ test('stale state from an earlier run or an exited process is omitted', (t) => {
     return [said, ready, leader, members[0].role];
   };
   assert.deepEqual(told(undefined, 'starting', 'QuorumLost'), [
-    ...['Progressing', '0/1', null, 'unknown'],
+    'Progressing',
+    '0/1',
+    null,
+    'unknown',
   ]);
   assert.deepEqual(told(undefined, 'running'), ['Healthy', '0/1', null, 'unknown']);
   assert.deepEqual(told(7, 'stopping'), ['Stopping', '0/1', null, 'unknown']);

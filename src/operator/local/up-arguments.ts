@@ -93,7 +93,10 @@ function typed(words: readonly string[], from: string): string {
 export function upArguments(options: UpOptions, from: string): readonly string[] {
   const { file, name, dir, basePort, failover, isDetached } = options;
   return [
-    ...['up', ...(isDetached ? ['-d'] : []), '-f', file],
+    'up',
+    ...(isDetached ? ['-d'] : []),
+    '-f',
+    file,
     ...(name === undefined ? [] : ['--name', name]),
     ...dirArguments(dir, from),
     ...(basePort === defaultPort ? [] : ['--port', String(basePort)]),

@@ -204,8 +204,14 @@ export class FailoverStreams {
 
   #open(target: StreamTarget): void {
     const stream: Stream = {
-      ...{ target, member: this.#connect(target), cancel: () => {}, isWaiting: false, failures: 0 },
-      ...{ receivedMs: 0, isPinged: false, isSilent: false },
+      target,
+      member: this.#connect(target),
+      cancel: () => {},
+      isWaiting: false,
+      failures: 0,
+      receivedMs: 0,
+      isPinged: false,
+      isSilent: false,
       state: { kind: 'connecting', sinceMs: this.#clock.wallMs() },
     };
     this.#streams.set(target.memberName, stream);

@@ -27,9 +27,12 @@ function connectionsTo(t: TestContext, timeouts: number, wait: 'advance' | 'stan
     throw Object.assign(new Error('too late'), { code: status.DEADLINE_EXCEEDED });
   });
   const connections = new MemberConnections({
-    ...{ clock, tokens: new UserTokens(clock), onTick: () => {} },
+    clock,
+    tokens: new UserTokens(clock),
+    onTick: () => {},
     onChange: (isAwaited) => awaited.push(isAwaited),
-    ...{ expected: () => undefined, credentials: () => ({}) },
+    expected: () => undefined,
+    credentials: () => ({}),
   });
   const endpoint = 'http://127.0.0.1:1';
   connections.setTargets([{ memberName: 'm', podUid: '1', endpoint, isRunning: true }]);

@@ -27,8 +27,13 @@ export type DestinationAccess = {
 const volumeName = 'backups';
 const mountPath = '/backups';
 const nothing = {
-  ...{ flags: [], writeFlags: [], labels: {} },
-  ...{ env: [], envFrom: [], volumes: [], volumeMounts: [] },
+  flags: [],
+  writeFlags: [],
+  labels: {},
+  env: [],
+  envFrom: [],
+  volumes: [],
+  volumeMounts: [],
 };
 /** For a pod that opens no destination. */
 export const noDestination: DestinationAccess = { ...nothing, location: '' };

@@ -7,8 +7,12 @@ import { memberStatefulSet, steadyStatePatch } from './member-stateful-set.ts';
 
 const destination = { pvc: { claimName: 'backups' }, prefix: 'main' };
 const source = {
-  ...{ destination, name: 'b', history: '0a1b2c3d', identitySecretRef: { name: 'keys' } },
-  ...{ serviceAccountName: 'saver', podMetadata: { labels: { team: 'db' } } },
+  destination,
+  name: 'b',
+  history: '0a1b2c3d',
+  identitySecretRef: { name: 'keys' },
+  serviceAccountName: 'saver',
+  podMetadata: { labels: { team: 'db' } },
   resources: { limits: { memory: '2Gi' } },
 };
 const cluster = clusterOf({ size: 3, auth: { enabled: true }, bootstrap: { restore: source } });

@@ -83,7 +83,8 @@ export class Runner {
     this.#lateWrites = new LateWrites(cluster, options);
     const tokens = new UserTokens(clock);
     this.connections = connect({
-      ...{ clock, tokens },
+      clock,
+      tokens,
       expected: (name) =>
         this.#expected(name) ??
         this.#snapshot?.targets.find((one) => one.memberName === name)?.expected,
@@ -101,7 +102,11 @@ export class Runner {
       onTick: () => this.check(),
     });
     const context: Context = {
-      ...{ ...options, fleet, tokens, members: this.connections, named: this.#named },
+      ...options,
+      fleet,
+      tokens,
+      members: this.connections,
+      named: this.#named,
       cluster: () => this.cluster,
       known: () => this.#withMembers(this.#snapshot ?? this.#follow()),
       executeAll: (actions) => this.#executeAll(actions),

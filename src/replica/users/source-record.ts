@@ -43,8 +43,15 @@ export const unsure: Note = ['unsure', ''];
 
 const prefix = `${role}/`;
 const lengths: Readonly<Record<string, number>> = {
-  ...{ authentication: 2, user: 2, role: 2, password: 3, grant: 3, permission: 5 },
-  ...{ version: 2, unsure: 2, own: 3 },
+  authentication: 2,
+  user: 2,
+  role: 2,
+  password: 3,
+  grant: 3,
+  permission: 5,
+  version: 2,
+  unsure: 2,
+  own: 3,
 };
 
 export class SourceRecord {

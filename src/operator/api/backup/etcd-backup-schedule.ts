@@ -1,4 +1,3 @@
-import type { KubernetesObject } from '@kubernetes/client-node';
 import * as z from 'zod';
 import {
   ageColumn,
@@ -10,6 +9,7 @@ import {
   kstatusTypes,
   metadataOf,
   type Resource,
+  type StoredResource,
 } from '../resource.ts';
 import { checked, flag, integer, object, type Parsed, reported, text, time } from '../schema.ts';
 import { readSpec } from '../validate.ts';
@@ -97,7 +97,7 @@ const scheduleStatus = reported('The last backups, and what can be restored.', {
   ...commonStatus([...kstatusTypes, 'Streaming']),
 });
 
-export function readEtcdBackupSchedule(stored: KubernetesObject) {
+export function readEtcdBackupSchedule(stored: StoredResource) {
   const { spec, problems } = readSpec(scheduleSpec, stored, {
     schedule: '@yearly',
     template: placeholderRun,

@@ -1,4 +1,3 @@
-import type { KubernetesObject } from '@kubernetes/client-node';
 import {
   ageColumn,
   clusterColumn,
@@ -9,6 +8,7 @@ import {
   kstatusTypes,
   metadataOf,
   type Resource,
+  type StoredResource,
 } from '../resource.ts';
 import {
   flag,
@@ -86,7 +86,7 @@ const backupStatus = reported('The progress and the result. Fields are absent wh
   ...commonStatus(['Complete', 'Pruned', ...kstatusTypes]),
 });
 
-export function readEtcdBackup(stored: KubernetesObject) {
+export function readEtcdBackup(stored: StoredResource) {
   const { spec, problems } = readSpec(backupSpec, stored, placeholderRun);
   const { status } = stored as { readonly status?: EtcdBackupStatus };
   return {

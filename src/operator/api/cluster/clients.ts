@@ -3,22 +3,18 @@ import { list, openEnum, type Parsed, reported, text, time } from '../schema.ts'
 
 /** The most urgent comes first. */
 export const clientRisks = [
-  ...([
-    'Plaintext',
-    'TLS',
-    'NoCertificate',
-    'NoCredentials',
-    'UnknownUser',
-    'OldAuthority',
-  ] as const),
-  ...([
-    'CertificateRevoked',
-    'CertificateExpired',
-    'CertificateExpiring',
-    'CertificateSuperseded',
-  ] as const),
-  'PlaintextLogin' as const,
-];
+  'Plaintext',
+  'TLS',
+  'NoCertificate',
+  'NoCredentials',
+  'UnknownUser',
+  'OldAuthority',
+  'CertificateRevoked',
+  'CertificateExpired',
+  'CertificateExpiring',
+  'CertificateSuperseded',
+  'PlaintextLogin',
+] as const;
 
 export const CLIENTS_LISTED_MAX = 16;
 

@@ -18,8 +18,11 @@ export type RefusedFlags = {
 /** Flags of the server's group "Clustering" that users may still set. */
 const freeClustering = ['pre-vote', 'auto-compaction-retention', 'auto-compaction-mode'];
 const freeSecurity = [
-  ...['cors', 'host-whitelist'],
-  ...['cipher-suites', 'tls-min-version', 'tls-max-version'],
+  'cors',
+  'host-whitelist',
+  'cipher-suites',
+  'tls-min-version',
+  'tls-max-version',
 ];
 /** Flags for a member's data and identity, and those that reconcile steps rely on. */
 const owned = ['name', 'data-dir', 'wal-dir', 'max-learners'];

@@ -4,8 +4,20 @@ import { list, openEnum, type Parsed, reported, text, time } from '../schema.ts'
 const operation = (description: string) =>
   reported(description, {
     kind: openEnum('What is done.', [
-      ...(['Hibernate', 'Restore', 'Bootstrap', 'Recover', 'Fence', 'Repair', 'Rebuild'] as const),
-      ...(['Takeover', 'Rollback', 'Replace', 'Scale', 'Update', 'Move', 'Defragment'] as const),
+      'Hibernate',
+      'Restore',
+      'Bootstrap',
+      'Recover',
+      'Fence',
+      'Repair',
+      'Rebuild',
+      'Takeover',
+      'Rollback',
+      'Replace',
+      'Scale',
+      'Update',
+      'Move',
+      'Defragment',
       'Promote',
     ]),
     cause: text('Why, in one word.'),

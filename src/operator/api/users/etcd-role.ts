@@ -1,5 +1,4 @@
-import type { KubernetesObject } from '@kubernetes/client-node';
-import { clusterColumn, metadataOf, type Resource } from '../resource.ts';
+import { clusterColumn, metadataOf, type Resource, type StoredResource } from '../resource.ts';
 import {
   checked,
   choice,
@@ -89,7 +88,7 @@ const roleSpec = checked(
   { rules: identityRules('roleName') },
 );
 
-export function readEtcdRole(stored: KubernetesObject) {
+export function readEtcdRole(stored: StoredResource) {
   const { spec } = readSpec(roleSpec, stored);
   const metadata = metadataOf(stored);
   const roleName = spec.roleName ?? metadata.name;

@@ -1,7 +1,6 @@
-import type { KubernetesObject } from '@kubernetes/client-node';
 import { operatorUser, rootUser } from '../cluster/users.ts';
 import { metadataFields } from '../pod-fields.ts';
-import { clusterColumn, metadataOf, type Resource } from '../resource.ts';
+import { clusterColumn, metadataOf, type Resource, type StoredResource } from '../resource.ts';
 import { flag, list, object, operatorDefault, secretKeyRef, text, withRules } from '../schema.ts';
 import { readSpec } from '../validate.ts';
 import {
@@ -57,7 +56,7 @@ const userSpec = withRules(
   },
 );
 
-export function readEtcdUser(stored: KubernetesObject) {
+export function readEtcdUser(stored: StoredResource) {
   const { spec } = readSpec(userSpec, stored);
   const metadata = metadataOf(stored);
   const userName = spec.userName ?? metadata.name;

@@ -20,9 +20,15 @@ export const consentConfigMap = 'etcd-ts-secrets';
 export const COPIES_MAX = 16;
 
 export const connectionKeys = [
-  ...(['endpoints', 'host', 'port', 'username', 'password'] as const),
-  ...(['ca.crt', 'tls.crt', 'tls.key'] as const),
-];
+  'endpoints',
+  'host',
+  'port',
+  'username',
+  'password',
+  'ca.crt',
+  'tls.crt',
+  'tls.key',
+] as const;
 
 const keys = withRules(
   z.record(z.string(), choice('', connectionKeys)).meta({

@@ -28,7 +28,9 @@ export function desiredTemplate(input: StepInput, tls: TlsState): MemberTemplate
     formedClusterId(cluster) === '' ? undefined : cluster.status?.lastGoodTemplate?.image;
   const present = currentImage(observed.workloads) ?? last;
   return {
-    ...{ image: memberImage(cluster, settings.defaultImage, present), etcdOptions, podTemplate },
+    image: memberImage(cluster, settings.defaultImage, present),
+    etcdOptions,
+    podTemplate,
     ...(isInMemory(cluster) && { memorySize: storageSpec.volumeSizeRequest }),
     ...(!(cluster.spec.fastFailover.enabled && settings.fastFailover) && { fastFailover: false }),
     ...(tls.stages && { tls: tls.stages }),

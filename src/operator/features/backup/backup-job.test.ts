@@ -20,7 +20,7 @@ test('a backup of a plain cluster to a volume is this Job', () => {
   const endpoints = { client: 'http://main.db.svc:2379', members };
   const cluster = clusterOf({}, { status: { endpoints } });
   const destination = { pvc: { claimName: 'backups' }, prefix: 'main' };
-  const backup = readEtcdBackup({ metadata, ...{ spec: { clusterRef: 'main', destination } } });
+  const backup = readEtcdBackup({ metadata, spec: { clusterRef: 'main', destination } });
   const job = backupJob(backup, { cluster, image, password: undefined });
   assertGolden(`${import.meta.dirname}/testdata/backup-job.yaml`, yaml(job));
 });
@@ -39,7 +39,7 @@ test('a schedule for a secured cluster to S3 is this CronJob', () => {
   const when = { schedule: '0 3 * * *', timeZone: 'Europe/Berlin', startingDeadlineSeconds: 600 };
   const spec = { clusterRef: 'main', ...when, template };
   const password = { name: 'main-root', key: 'password' };
-  const schedule = readEtcdBackupSchedule({ metadata, ...{ spec } });
+  const schedule = readEtcdBackupSchedule({ metadata, spec });
   const cronJob = backupCronJob(schedule, { cluster, image, password });
   assertGolden(`${import.meta.dirname}/testdata/backup-cron-job.yaml`, yaml(cronJob));
   const { labels } = cronJob.spec?.jobTemplate.spec?.template.metadata ?? {};
@@ -51,7 +51,7 @@ test('a takeover’s backup reaches the old members without the destination’s 
   const endpoints = { client: 'https://old.db.svc.cluster.local:2379', members };
   const cluster = clusterOf({}, { status: { endpoints } });
   const destination = { s3: { bucket: 'bb', proxy: { url: 'http://proxy:3128' } } };
-  const backup = readEtcdBackup({ metadata, ...{ spec: { clusterRef: 'main', destination } } });
+  const backup = readEtcdBackup({ metadata, spec: { clusterRef: 'main', destination } });
   const job = backupJob(backup, { cluster, image, password: undefined });
   const env = job.spec?.template.spec?.containers[0]?.env ?? [];
   assert.equal(env.find(({ name }) => name === 'NO_PROXY')?.value, '.svc,old.db.svc.cluster.local');
@@ -67,7 +67,7 @@ test('Job and stream get recipients in flags, one key of their Secret, labels an
   };
   const schedule = readEtcdBackupSchedule({
     metadata,
-    ...{ spec: { clusterRef: 'main', schedule: '@daily', template } },
+    spec: { clusterRef: 'main', schedule: '@daily', template },
   });
   assert.deepEqual(schedule.problems, []);
   const source = { cluster: clusterOf({}), image, password: undefined };
@@ -77,8 +77,11 @@ test('Job and stream get recipients in flags, one key of their Secret, labels an
   ]) {
     const { args = [], env = [], envFrom } = pod?.spec?.containers[0] ?? {};
     assert.deepEqual(args.slice(-5), [
-      ...['--encrypt-to=age1one', '--encrypt-to=$(AGE_RECIPIENTS)'],
-      ...['--s3-sse=aws:kms', '--s3-sse-kms-key-id=alias/k', 's3://bb/'],
+      '--encrypt-to=age1one',
+      '--encrypt-to=$(AGE_RECIPIENTS)',
+      '--s3-sse=aws:kms',
+      '--s3-sse-kms-key-id=alias/k',
+      's3://bb/',
     ]);
     const secrets = env.flatMap(({ valueFrom }) => valueFrom?.secretKeyRef ?? []);
     assert.deepEqual([secrets, envFrom], [[{ name: 'keys', key: 'recipients' }], undefined]);
@@ -95,7 +98,7 @@ test('encryption without a recipient is a problem, which keeps any Job from bein
     destination: { pvc: { claimName: 'backups' } },
     encryption: {},
   };
-  assert.match(readEtcdBackup({ metadata, ...{ spec } }).problems.join(), /give recipients/);
+  assert.match(readEtcdBackup({ metadata, spec }).problems.join(), /give recipients/);
 });
 
 test("Job and stream get Azure's label for an identity, unless the manifest overrides it", () => {
@@ -105,7 +108,7 @@ test("Job and stream get Azure's label for an identity, unless the manifest over
   for (const labels of [{}, { [label]: 'false' }]) {
     const template = { destination, podMetadata: { labels } };
     const spec = { clusterRef: 'main', schedule: '@daily', template };
-    const schedule = readEtcdBackupSchedule({ metadata, ...{ spec } });
+    const schedule = readEtcdBackupSchedule({ metadata, spec });
     for (const pod of [
       backupCronJob(schedule, source).spec?.jobTemplate.spec?.template,
       streamDeployment(schedule, source, 10).spec?.template,
@@ -129,7 +132,7 @@ test("a stream leaves a dead node at once, whatever the members' pods tolerate",
   };
   const template = { destination: { s3: { bucket: 'bb' } } };
   const spec = { clusterRef: 'main', schedule: '@daily', template };
-  const schedule = readEtcdBackupSchedule({ metadata, ...{ spec } });
+  const schedule = readEtcdBackupSchedule({ metadata, spec });
   assert.deepEqual(streamDeployment(schedule, source, 10).spec?.template.spec?.tolerations, [
     { ...unreachable, tolerationSeconds: 0 },
     { ...unreachable, key: 'node.kubernetes.io/not-ready', tolerationSeconds: 0 },
@@ -154,7 +157,7 @@ test('a pod saves unencrypted beside encrypted backups only if a schedule or the
   const destination = { pvc: { claimName: 'backups' } };
   const scheduleOf = (template: object) => {
     const spec = { clusterRef: 'main', schedule: '@daily', template: { destination, ...template } };
-    return readEtcdBackupSchedule({ metadata, ...{ spec } });
+    return readEtcdBackupSchedule({ metadata, spec });
   };
   const encryption = { recipients: ['age1one'] };
   const [plain, encrypted] = [scheduleOf({}), scheduleOf({ encryption })];
@@ -173,7 +176,7 @@ test('a pod saves unencrypted beside encrypted backups only if a schedule or the
     [{ labels: { 'etcd-ts.dev/backup-schedule': 'nightly' } }, [plain, encrypted], meant],
   ] as const) {
     const spec = { clusterRef: 'main', destination };
-    const backup = readEtcdBackup({ metadata: { ...metadata, ...marks }, ...{ spec } });
+    const backup = readEtcdBackup({ metadata: { ...metadata, ...marks }, spec });
     assert.equal(told(backupJob(backup, source, schedules).spec?.template), expected);
   }
   assert.equal(told(backupCronJob(plain, source).spec?.jobTemplate.spec?.template), meant);

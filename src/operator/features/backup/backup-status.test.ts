@@ -26,7 +26,8 @@ function backupOf(spec: object, status?: object) {
   const metadata = { name: 'first', namespace: 'db', uid: 'u', generation: 1 };
   return readEtcdBackup({
     metadata,
-    ...{ spec: { clusterRef: 'main', destination, ...spec }, status },
+    spec: { clusterRef: 'main', destination, ...spec },
+    status,
   });
 }
 

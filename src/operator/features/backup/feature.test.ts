@@ -17,7 +17,7 @@ function backup(day: number, phase: BackupPhase, more: object = {}): EtcdBackup 
   const ended = { completionTime: time, conditions: [condition], clusterID };
   return readEtcdBackup({
     metadata: { name: `day-${day}`, namespace: 'db' },
-    ...{ status: { phase, ...ended, ...(phase === 'Completed' && saved), ...more } },
+    status: { phase, ...ended, ...(phase === 'Completed' && saved), ...more },
   });
 }
 
@@ -66,8 +66,11 @@ test('a good backup stays known when its EtcdBackup is deleted, and its age is m
   const shown = clusterOf({}, { status: { ...status, conditions: [{ ...verdict, ...times }] } });
   assert.deepEqual(backupSamples([shown, clusterOf({})], Date.parse('2026-11-02T04:00:00Z')), [
     {
-      ...{ namespace: 'db', name: 'main', isReady: false },
-      ...{ successfulAgeSeconds: 3_600, verifiedAgeSeconds: 3_600 },
+      namespace: 'db',
+      name: 'main',
+      isReady: false,
+      successfulAgeSeconds: 3_600,
+      verifiedAgeSeconds: 3_600,
     },
   ]);
 });

@@ -29,7 +29,10 @@ export function giveUpJob(
   const place = destinationAccess(destination);
   const flags = [`--history=${histories.join()}`, ...(isUndone ? ['--undo'] : [])];
   const template = backupPod(cluster, place, {
-    ...{ image, settings, command: ['backup', 'give-up'], env: [siteEnv(cluster)] },
+    image,
+    settings,
+    command: ['backup', 'give-up'],
+    env: [siteEnv(cluster)],
     args: [...flags, ...place.flags, ...place.writeFlags, place.location].map(literal),
   });
   return {

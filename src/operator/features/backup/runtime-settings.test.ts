@@ -11,7 +11,7 @@ function podsOf(spec: object): readonly object[] {
   const cluster = withPods(spec);
   const backup = readEtcdBackup({
     metadata: { name: 'nightly', namespace: 'db', uid: 'u' },
-    ...{ spec: { clusterRef: 'main', destination: { pvc: { claimName: 'backups' } } } },
+    spec: { clusterRef: 'main', destination: { pvc: { claimName: 'backups' } } },
   });
   const job = backupJob(backup, { cluster, image: 'etcd-ts:1', password: undefined });
   const member = memberPodTemplate(cluster, planOf(cluster, 'main-0', ['main-0']));

@@ -30,7 +30,7 @@ const cluster = clusterOf({}, { status: { clusterID: 'c1', backup: { lastSuccess
 /** Streaming and BackupReady after each state, 25 minutes apart. Only the status is carried over. */
 function conditionsAfter(...states: readonly StreamState[]): readonly string[] {
   let status: EtcdBackupScheduleStatus | undefined;
-  const schedule = () => readEtcdBackupSchedule({ metadata: { name: 'nightly' }, ...{ status } });
+  const schedule = () => readEtcdBackupSchedule({ metadata: { name: 'nightly' }, status });
   const verdict = { status: 'True', reason: 'Scheduled', message: '' } as const;
   return states.map((stream, at) => {
     const now = isoSeconds(startMs + at * 25 * 60_000);
@@ -51,8 +51,12 @@ test('a stream that has failed has no good moment until it keeps up', () => {
 test('a planned restart raises no alert, unless it outlasts the time for a snapshot', () => {
   const suspended = stoppedStream('Suspended', '');
   assert.deepEqual(conditionsAfter(good, podless, starting, good, suspended, starting), [
-    ...['Streaming True', 'Starting True', 'Starting True'],
-    ...['Streaming True', 'Suspended True', 'Starting True'],
+    'Streaming True',
+    'Starting True',
+    'Starting True',
+    'Streaming True',
+    'Suspended True',
+    'Starting True',
   ]);
   assert.equal(conditionsAfter(starting, starting, starting, starting)[3], 'StreamStalled False');
 });
@@ -87,7 +91,7 @@ test('a schedule is not Ready while its newest backup shows that the settings do
   const template = { destination: { pvc: { claimName: 'backups' } } };
   const standingAfter = (settings: object, ...outcomes: readonly string[]) => {
     const spec = { clusterRef: 'main', schedule: '0 3 * * *', template: settings };
-    const schedule = readEtcdBackupSchedule({ metadata: { name: 'nightly' }, ...{ spec } });
+    const schedule = readEtcdBackupSchedule({ metadata: { name: 'nightly' }, spec });
     const backups = outcomes.map((outcome, at) => {
       const [phase, reason] = outcome.split(' ');
       const isStalled = phase === 'Failed' || reason === 'PodRefused';

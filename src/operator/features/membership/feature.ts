@@ -149,8 +149,12 @@ function vanishedMembers({ cluster, state }: PlanInput, now: string): readonly M
     .filter(({ name }) => !state.members.some((one) => one.name === name))
     .map((before) => ({
       ...before,
-      ...({ phase: 'Replacing', role: 'unknown', isHealthy: false, isLeader: false } as const),
-      ...({ state: 'Lost', cause: 'Volume' } as const),
+      phase: 'Replacing',
+      role: 'unknown',
+      isHealthy: false,
+      isLeader: false,
+      state: 'Lost',
+      cause: 'Volume',
       since: before.state === 'Lost' ? before.since : now,
       reason: 'has neither process nor volume',
       lastTransitionTime: before.phase === 'Replacing' ? before.lastTransitionTime : now,

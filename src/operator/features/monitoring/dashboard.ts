@@ -110,8 +110,13 @@ function panelOf([title, unit, queries, more]: Panel, interval: string, instant:
     datasource,
     fieldConfig: { defaults, overrides: [] },
     targets: Object.entries(queries).map(([legendFormat, expr], at) => ({
-      ...{ refId: 'ABCD'.charAt(at), datasource, expr, legendFormat },
-      ...{ interval, instant, range: !instant },
+      refId: 'ABCD'.charAt(at),
+      datasource,
+      expr,
+      legendFormat,
+      interval,
+      instant,
+      range: !instant,
     })),
   };
 }

@@ -41,7 +41,9 @@ export const admittedClients: Reporter = (input) => {
   const { admits, message } = isUnread ? before : admitted(input, wanted);
   const isWanted = wanted === 'unknown' ? before?.defaultPolicy !== undefined : wanted !== 'none';
   const network = {
-    ...{ admits, message, startedEmpty: hasStartedEmpty(input) },
+    admits,
+    message,
+    startedEmpty: hasStartedEmpty(input),
     ...(isWanted && { defaultPolicy: defaultPolicyName(cluster) }),
   };
   const { warnings, events } = persistentWarning(

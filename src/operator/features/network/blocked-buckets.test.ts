@@ -19,7 +19,7 @@ const closed = { networkPolicy: { egress: {} } };
 function statusOf(cluster: EtcdCluster, destinations?: readonly object[]) {
   const schedules = destinations?.map((destination) => {
     const spec = { clusterRef: 'main', schedule: '@daily', template: { destination } };
-    return readEtcdBackupSchedule({ metadata: { name: 'nightly' }, ...{ spec } });
+    return readEtcdBackupSchedule({ metadata: { name: 'nightly' }, spec });
   });
   const observed = observedOf(cluster, {}, schedules && { backups: { backups: [], schedules } });
   const settings = { ...podSettings, operatorNamespace: 'system' };

@@ -30,7 +30,8 @@ function remedyFor(
   };
   const user = readEtcdUser({
     metadata: { name: 'app' },
-    ...{ spec: { clusterRef: 'main' }, status },
+    spec: { clusterRef: 'main' },
+    status,
   });
   const observed = {
     ...observedOf(cluster, { 'main-0': {} }),

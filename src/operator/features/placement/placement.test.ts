@@ -360,8 +360,11 @@ test('the status says when a member is replaced, and fewer voters than the size 
 
 test('a member whose node dies during its move is replaced at the stated time', () => {
   const storage = {
-    ...{ storageClassName: 'fast', volumeSizeRequest: '10Gi' },
-    ...{ otherClass: ['disk-main-1'], tooLarge: [], moving: 'disk-main-1' },
+    storageClassName: 'fast',
+    volumeSizeRequest: '10Gi',
+    otherClass: ['disk-main-1'],
+    tooLarge: [],
+    moving: 'disk-main-1',
   };
   const moving = cluster(
     { storageSpec: { storageClassName: 'fast', volumeSizeRequest: '10Gi' } },

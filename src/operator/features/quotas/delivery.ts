@@ -54,7 +54,8 @@ export function hasEmptyFile({ cluster, observed }: StepInput): boolean {
 
 function configMapOf(cluster: EtcdCluster, declared: readonly PrefixQuota[]): V1ConfigMap {
   return {
-    ...{ apiVersion: 'v1', kind: 'ConfigMap' },
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
     metadata: childMetadata(cluster, quotaConfigMapName(cluster)),
     data: { [quotaFileName]: fileText(declared) },
   };

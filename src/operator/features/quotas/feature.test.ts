@@ -36,7 +36,9 @@ class Counting extends Passes {
   ): this {
     const members = names.map((name) => {
       const usages = inBytes(this.cluster.spec.quotas).map((one) => ({
-        ...{ ...one, usedBytes: 0, historyBytes: 0 },
+        ...one,
+        usedBytes: 0,
+        historyBytes: 0,
         ...of(one.prefix, name),
       }));
       return { name, usages, fileError: '', ...(name === 'main-2' && last) };
@@ -120,7 +122,10 @@ for (const [claim, passes, expected] of [
 }
 
 const manifestOf = (spec: object) => ({
-  ...{ apiVersion, kind: clusterKind, spec, ...formed },
+  apiVersion,
+  kind: clusterKind,
+  spec,
+  ...formed,
   metadata: { name: 'main', namespace: 'db', uid: 'uid-main' },
 });
 const nested = { quotas: [...two, { prefix: '/a/x/', size: 1 }] };

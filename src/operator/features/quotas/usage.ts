@@ -24,7 +24,9 @@ type Counted = Pick<PrefixQuota, 'prefix' | 'sizeBytes'> &
 export function readUsage(counted: Counted): PrefixUsage {
   const { prefix, sizeBytes, usedBytes, historyBytes } = counted;
   return {
-    ...{ prefix, sizeBytes, mode: counted.isEnforced ? 'Enforce' : 'Warn' },
+    prefix,
+    sizeBytes,
+    mode: counted.isEnforced ? 'Enforce' : 'Warn',
     ...(counted.isCounted && { usedBytes, historyBytes }),
     ...(counted.isHistoryLimited && { isHistoryLimited: true }),
   };

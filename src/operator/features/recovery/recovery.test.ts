@@ -256,7 +256,8 @@ test('the status reports the possible data loss until a user accepts it', () => 
   assert.ok(events.includes('QuorumRecovered'));
 
   const accepted = pass(survivor, {
-    ...{ before: back, isConfirmed: true },
+    before: back,
+    isConfirmed: true,
     annotations: { [acceptLossAnnotation]: recovery },
   });
   const isPossible = ({ status }: ReconcileResult): string | undefined =>

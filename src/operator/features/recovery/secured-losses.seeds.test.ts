@@ -55,7 +55,8 @@ const losses: Readonly<Record<string, Loss>> = {
     },
   },
   'a volume is gone, and both passwords were changed by hand': {
-    ...{ staying: 2, typed: ['reset-root'] },
+    staying: 2,
+    typed: ['reset-root'],
     cause: (world) => {
       for (const [name, user] of world.auth.users)
         world.auth.setUser(name, { ...user, password: 'other' });
@@ -65,18 +66,22 @@ const losses: Readonly<Record<string, Loss>> = {
   'all claims are deleted': { staying: 0, cause: (world) => world.deleteClaims() },
   'all nodes restart': { staying: 3, cause: (world) => lose(world) },
   'most volumes are gone': {
-    ...{ staying: 1, typed: recovery },
+    staying: 1,
+    typed: recovery,
     cause: (world) => lose(world, 'main-0', 'main-2'),
   },
   'most volumes are gone with their StatefulSets': {
-    ...{ staying: 1, typed: recovery },
+    staying: 1,
+    typed: recovery,
     cause: (world) => {
       lose(world, 'main-0', 'main-2');
       for (const name of ['main-0', 'main-2']) world.deleteWorkload(name);
     },
   },
   'most volumes are gone, and one of two survivors is behind': {
-    ...{ size: 5, staying: 1, typed: recovery },
+    size: 5,
+    staying: 1,
+    typed: recovery,
     cause: (world) => {
       lose(world, 'main-0', 'main-2', 'main-3');
       const behind = world.volumes.get('main-1') ?? assert.fail('it has no volume');
@@ -86,7 +91,9 @@ const losses: Readonly<Record<string, Loss>> = {
     },
   },
   'most volumes are gone, and a survivor is silent': {
-    ...{ size: 5, staying: 1, typed: ['retained', ...recovery] },
+    size: 5,
+    staying: 1,
+    typed: ['retained', ...recovery],
     cause: (world) => {
       lose(world, 'main-0', 'main-2', 'main-3');
       world.tick();
@@ -94,21 +101,25 @@ const losses: Readonly<Record<string, Loss>> = {
     },
   },
   'the second of two volumes is gone, and the status has missed its promotion': {
-    ...{ size: 2, staying: 1, typed: recovery },
+    size: 2,
+    staying: 1,
+    typed: recovery,
     cause: (world) => {
       Object.assign(world.cluster.status?.members[1] ?? {}, { isLearner: true });
       lose(world, 'main-1');
     },
   },
   'a volume is gone, and the status has missed the removal of another member': {
-    ...{ staying: 1, typed: ['retained', ...recovery] },
+    staying: 1,
+    typed: ['retained', ...recovery],
     cause: (world) => {
       world.members = world.members.filter(({ name }) => name !== 'main-2');
       lose(world, 'main-1');
     },
   },
   'every volume is gone, and the user waits for advice': {
-    ...{ staying: 0, typed: ['restore'] },
+    staying: 0,
+    typed: ['restore'],
     cause: (world) => {
       world.edit({ size: 3, ...secured });
       lose(world, 'main-0', 'main-1', 'main-2');
@@ -282,7 +293,7 @@ test('a survivor that reaches no other pod is recovered once, since it leads by 
 
 /** Every process ends, and these members lose their volumes. */
 function lose(world: World, ...names: readonly string[]): void {
-  for (const name of [...world.pods.keys()]) world.kill(name);
+  for (const name of Array.from(world.pods.keys())) world.kill(name);
   for (const name of names) world.loseVolume(name);
 }
 

@@ -10,7 +10,9 @@ import { problemRemedies, stopRemedies } from './remedies.ts';
 const lagMsMax = reconcileLimits.replicaLagMsMax;
 
 export const roleUnread: BareCondition = {
-  ...{ type: 'Following', status: 'Unknown', reason: 'RoleUnread' },
+  type: 'Following',
+  status: 'Unknown',
+  reason: 'RoleUnread',
   message: "no member tells the operator the replica's state",
 };
 

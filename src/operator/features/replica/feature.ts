@@ -57,7 +57,9 @@ function statusOf(input: PlanInput): ReplicaStatus | undefined {
   return {
     ...before,
     ...(seen?.record && figuresOf(input, seen, seen.record)),
-    ...{ clusterID, sourceClusterID, promotion },
+    clusterID,
+    sourceClusterID,
+    promotion,
     role: mayBePromoted || (promotion && !promotion.reason) ? 'Promoting' : 'Replica',
   };
 }

@@ -61,6 +61,8 @@ export function followerPlan(input: PlanInput): FollowerPlan | undefined {
     endpoints: settings.ignoresImages && members.length > 0 ? members : [client],
     isSecured: secret !== undefined,
     password: needsRootLogin(cluster) ? { name, key } : undefined,
-    ...{ image, podTemplate, pod: replica.follower },
+    image,
+    podTemplate,
+    pod: replica.follower,
   };
 }

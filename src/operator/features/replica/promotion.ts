@@ -130,8 +130,13 @@ function planPromotion(input: PlanInput, asked: Promote, withdrawal: Suggestion)
   const refusal = ownRefusal(input, asked, record, stored?.untilMs ?? untilMs);
   if (stored === undefined)
     return writeRequest(input, record, 'request-promotion', {
-      ...{ id: nextId(record, value), untilMs, acknowledgedUsers: asked.acknowledgeUsers ?? '' },
-      ...{ isForced: false, reason: '', message: '', ...refusal },
+      id: nextId(record, value),
+      untilMs,
+      acknowledgedUsers: asked.acknowledgeUsers ?? '',
+      isForced: false,
+      reason: '',
+      message: '',
+      ...refusal,
     });
   if (refusal === undefined)
     return waitFor('Promoting', 'the follower makes the replica equal to its source', lookMs);

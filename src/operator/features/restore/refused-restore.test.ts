@@ -26,7 +26,8 @@ function refused(refusal: Partial<RestoreRefusal>, spec = {}, annotations = {}) 
   const cluster = { ...plain, metadata: { ...plain.metadata, annotations } };
   const restoreRefusal = { refusal: 'it says why', choices: [], ...refusal };
   const founder = {
-    ...({ listed: false, report: false } as const),
+    listed: false as const,
+    report: false as const,
     workload: { restoreHash: restoreHash(cluster.spec.bootstrap?.restore ?? assert.fail()) },
     pod: { restoreRefusal, restoringSinceMs: startMs, isReady: false },
   };

@@ -99,7 +99,7 @@ test('an EtcdBackup says where the backup is, once it is completed', () => {
     const conditions = [{ type: 'Complete', message: 'the words of its condition' }];
     const status = { phase, conditions, ...(phase === 'Completed' && { name: 'b' }) };
     const metadata = { namespace: 'db', name: 'nightly' };
-    return readEtcdBackup({ metadata, ...{ spec: { clusterRef: 'main', destination }, status } });
+    return readEtcdBackup({ metadata, spec: { clusterRef: 'main', destination }, status });
   };
   const rows = [
     [undefined, /^wait: .*EtcdBackup nightly cannot be seen/],
@@ -128,7 +128,8 @@ test('a restore runs as the backup at its place did, unless it is told otherwise
     const status = { phase: 'Completed', name: 'b', savedTime: name, ...more };
     return readEtcdBackup({
       metadata: { name },
-      ...{ spec: { clusterRef: 'main', destination, ...spec }, status },
+      spec: { clusterRef: 'main', destination, ...spec },
+      status,
     });
   };
   const resources = { limits: { memory: '1Gi' } };
@@ -175,14 +176,13 @@ test('a founder reports the whole refusal of its restore, and that it is past it
   const cluster = clusterOf({ size: 1, bootstrap: { restore: { destination, timeout: '10m' } } });
   const source = cluster.spec.bootstrap?.restore ?? assert.fail('it was not read');
   const founder = {
-    ...({ listed: false, report: false } as const),
+    listed: false as const,
+    report: false as const,
     workload: { restoreHash: restoreHash(source), bootstrap: bootstrapOf(cluster, ['main-0']) },
     pod: {
       container: { state: 'waiting', reason: 'CrashLoopBackOff' } as const,
-      ...{
-        restoringSinceMs: startMs,
-        lastOutput: 'Error: choose:\n  --history=a\n  --history=b\n',
-      },
+      restoringSinceMs: startMs,
+      lastOutput: 'Error: choose:\n  --history=a\n  --history=b\n',
     },
   };
   const observed = observedOf(cluster, { 'main-0': founder }, { objects: settled(cluster, 1) });

@@ -64,7 +64,10 @@ const unreadable: MemberOptions = {
 const crashing = (waitedSeconds: number, more: Partial<ObservedPod> = {}): MemberOptions => ({
   report: false,
   pod: {
-    ...{ isReady: false, restartCount: 5, lastOutput: 'Segmentation fault', ...more },
+    isReady: false,
+    restartCount: 5,
+    lastOutput: 'Segmentation fault',
+    ...more,
     container: { state: 'waiting', reason: 'CrashLoopBackOff' },
     endedMs: startMs - waitedSeconds * 1_000,
   },

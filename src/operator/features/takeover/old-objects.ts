@@ -151,7 +151,8 @@ function hookGuard({ cluster, state, phase, source, seen: { hookJob: job } }: Pr
   }
   const containers = [{ name: 'never', image: state.template.image }];
   const object = {
-    ...{ apiVersion: 'batch/v1', kind: 'Job' },
+    apiVersion: 'batch/v1',
+    kind: 'Job',
     metadata: { ...childMetadata(cluster, name), finalizers: [takeoverMark] },
     spec: { suspend: true, template: { spec: { restartPolicy: 'Never', containers } } },
   };
@@ -247,7 +248,9 @@ function aliases({ cluster, phase, reason, source, seen, old, kept }: Progress):
     'endpointslice.kubernetes.io/managed-by': fieldManager,
   };
   const object = {
-    ...{ apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', endpoints },
+    apiVersion: 'discovery.k8s.io/v1',
+    kind: 'EndpointSlice',
+    endpoints,
     metadata: { ...childMetadata(cluster, ownNames(cluster).aliases), labels },
     addressType: address.includes(':') ? 'IPv6' : 'IPv4',
     ports: [{ name: 'client', port: ports.client }],

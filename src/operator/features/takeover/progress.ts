@@ -83,7 +83,9 @@ export function slotsOf(source: Source, { statefulSet, pods, claims }: ObservedT
     const hasOtherOwner = pod?.metadata?.ownerReferences?.some(({ uid }) => uid !== source.uid);
     const claimName = `${mount ?? 'data'}-${name}`;
     return {
-      ...{ ordinal, name, claimName },
+      ordinal,
+      name,
+      claimName,
       claim: claims.find(({ metadata }) => metadata?.name === claimName),
       pod: isGated(pod?.spec) || hasOtherOwner ? undefined : pod,
       returnPod: named(returnPodName(source, ordinal)),

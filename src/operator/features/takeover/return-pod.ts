@@ -27,7 +27,8 @@ export function returnPod(progress: Progress, set: V1StatefulSet, old: OldMember
   const { runAsUser, runAsNonRoot } = { ...template?.securityContext, ...etcd.securityContext };
   const user = runAsUser ?? (runAsNonRoot ? undefined : source.chart === 'Bitnami' ? 1001 : 0);
   return {
-    ...{ apiVersion: 'v1', kind: 'Pod' },
+    apiVersion: 'v1',
+    kind: 'Pod',
     metadata: {
       name: returnPodName(source, old.ordinal),
       namespace: cluster.metadata.namespace,
@@ -55,11 +56,9 @@ export function returnPod(progress: Progress, set: V1StatefulSet, old: OldMember
             setAside,
             literal(JSON.stringify(staleFiles(progress, etcd, old))),
           ],
-          ...{
-            env: etcd.env ?? [],
-            volumeMounts: etcd.volumeMounts ?? [],
-            resources: etcd.resources ?? {},
-          },
+          env: etcd.env ?? [],
+          volumeMounts: etcd.volumeMounts ?? [],
+          resources: etcd.resources ?? {},
           securityContext: {
             ...etcd.securityContext,
             ...(user !== undefined && { runAsUser: user }),

@@ -25,7 +25,9 @@ function surveyOf(kind: OldOptions['kind'], edit: Edit = () => {}) {
   const [policies, spec] = [[], { bootstrap: { adopt: { statefulSetRef: { name: 'old' } } } }];
   edit(old, policies, spec);
   return survey(clusterOf(spec), {
-    ...{ ...old, policies, pods: [old.statefulSet.spec?.template ?? {}] },
+    ...old,
+    policies,
+    pods: [old.statefulSet.spec?.template ?? {}],
     secrets: new Map(Object.entries(old.secrets)),
     configMaps: new Map(Object.entries(old.configMaps)),
   });

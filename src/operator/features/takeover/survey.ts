@@ -58,7 +58,12 @@ export function survey(cluster: EtcdCluster, installation: Installation): Survey
   const { quotaBytes, ...volume } = volumeOf(search, set);
   const reachable = [`${name}-0.${set.spec?.serviceName}`, ...services.map((one) => one.name)];
   const source: Source = {
-    ...{ name, uid, release, copies, members: [], raftIndex: 0 },
+    name,
+    uid,
+    release,
+    copies,
+    members: [],
+    raftIndex: 0,
     chart,
     // An upgrade from an older chart runs this hook too.
     hookJob: chart === 'Bitnami' ? `${name}-pre-upgrade`.slice(0, 63).replace(/-$/, '') : undefined,

@@ -6,8 +6,10 @@ import { issueCertificate } from '../../../base/x509/issue-certificate.ts';
 
 const dayMs = 86_400_000;
 const life = (days: number) => ({
-  ...{ notBefore: new Date(startMs), notAfter: new Date(startMs + days * dayMs) },
-  ...{ serial: Uint8Array.of(1), forClients: true },
+  notBefore: new Date(startMs),
+  notAfter: new Date(startMs + days * dayMs),
+  serial: Uint8Array.of(1),
+  forClients: true,
 });
 const issuer = issueCertificate({
   ...life(999),
@@ -32,7 +34,8 @@ function planOn(
 ) {
   const world = new CertificateWorld(clusterOf({ tls: { peer } }));
   world.nowMs += day * dayMs;
-  world.managed = [{ metadata: { name: 'main-peer-tls' }, ...{ status: { conditions } } }];
+  const certificate = { metadata: { name: 'main-peer-tls' }, status: { conditions } };
+  world.managed = [certificate];
   world.put('main-peer-tls-issued', {
     'tls.crt': leaf.certPem,
     'tls.key': leaf.keyPem,

@@ -33,7 +33,9 @@ export function managedCertificate(
       duration: seconds(durationMs),
       renewBefore: seconds(renewBeforeMs),
       usages: [
-        ...['digital signature', 'key encipherment', 'client auth'],
+        'digital signature',
+        'key encipherment',
+        'client auth',
         ...(isForMembers ? ['server auth'] : []),
       ],
       privateKey: { algorithm: 'ECDSA', size: 256, rotationPolicy: 'Always' },

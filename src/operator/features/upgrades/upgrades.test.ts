@@ -358,7 +358,9 @@ const refused: MemberOptions = {
 };
 const pod = (uid: string, reason: string) => on(later, { uid, nodeName: 'a', ...waiting(reason) });
 const deleted = on(later, {
-  ...{ uid: 'first', isBeingDeleted: true, lastEnd: 'ContainerStatusUnknown (exit code 137)' },
+  uid: 'first',
+  isBeingDeleted: true,
+  lastEnd: 'ContainerStatusUnknown (exit code 137)',
   container: { state: 'terminated', reason: 'ContainerStatusUnknown', exitCode: 137 },
 });
 const [starting, unpulled] = [pod('first', 'ContainerCreating'), pod('second', 'ErrImagePull')];
@@ -435,14 +437,15 @@ test('refused data is reported while a hibernation waits for a recovery, and not
     return remedies.some(({ cause }) => cause === 'NewerData');
   };
   const quorumLoss = {
-    ...{ phase: 'Recovering', survivor: 'main-0', lostMembers: ['main-1'], keptVolumes: [] },
-    ...{
-      confirmation: 'code',
-      since: '2026-11-01T00:00:00Z',
-      revision: 1,
-      raftTerm: 1,
-      raftIndex: 1,
-    },
+    phase: 'Recovering',
+    survivor: 'main-0',
+    lostMembers: ['main-1'],
+    keptVolumes: [],
+    confirmation: 'code',
+    since: '2026-11-01T00:00:00Z',
+    revision: 1,
+    raftTerm: 1,
+    raftIndex: 1,
   };
   assert.equal(isAskedForImage({ quorumLoss }), true);
   assert.equal(isAskedForImage(), false);

@@ -44,7 +44,10 @@ export function connectionsOf(
     if (user === undefined || user.metadata.isBeingDeleted) return [];
     const files = tlsTexts(cluster, ports, wanted, users);
     const texts: Texts = {
-      ...{ endpoints, host: url.hostname, port: url.port, username },
+      endpoints,
+      host: url.hostname,
+      port: url.port,
+      username,
       password: secret === undefined ? null : passwordOf(wanted),
       ...(secret === undefined ? unlessRevoked(files, revoked.get(username)) : files),
     };

@@ -62,8 +62,14 @@ export function canRemoveFinalizer(
  * applied a moment later.
  */
 const blockingReasons = [
-  ...['SecretInvalid', 'NotPermitted', 'OperatorRefused', 'NoLogins'],
-  ...['NameTaken', 'NameReserved', 'Refused', 'NoCredentials'],
+  'SecretInvalid',
+  'NotPermitted',
+  'OperatorRefused',
+  'NoLogins',
+  'NameTaken',
+  'NameReserved',
+  'Refused',
+  'NoCredentials',
 ];
 
 function statusWith(declared: Declared, verdict: AccessCondition, now: string): DeclaredStatus {

@@ -402,7 +402,7 @@ const logins: readonly [string, recorded: string | undefined, Found | false, exp
 for (const [claim, login, found, expected] of logins) {
   test(`the login method ${claim}`, () => {
     const status = { observedGeneration: 1, conditions: [], login };
-    const one = readEtcdUser({ ...objectOf('app', secret), ...{ status } });
+    const one = readEtcdUser({ ...objectOf('app', secret), status });
     const access = accessOf({ users: [one], found, passwords: { [appId]: current } });
     assert.equal(declaredStatus(one, access, planAccess(untold, access), 'now').login, expected);
   });
@@ -413,11 +413,11 @@ test('an object that stops matching its declaration is reported as drift once', 
     observedGeneration: 1,
     conditions: [{ type: 'Ready', status: 'True', observedGeneration: 1 }],
   };
-  const drifted = readEtcdRole({ ...objectOf('app', {}), ...{ status: ready } });
+  const drifted = readEtcdRole({ ...objectOf('app', {}), status: ready });
   const access = accessOf({ roles: [drifted] });
   const status = declaredStatus(drifted, access, planAccess(untold, access), 'now');
   assert.deepEqual(status.lastDrift, { time: 'now', message: 'add role app' });
-  const again = readEtcdRole({ ...objectOf('app', {}), ...{ status } });
+  const again = readEtcdRole({ ...objectOf('app', {}), status });
   const later = accessOf({ roles: [again] });
   const next = declaredStatus(again, later, planAccess(untold, later), 'later');
   assert.equal(next.lastDrift?.time, 'now');

@@ -177,7 +177,8 @@ test('without a login an alarm stays with the member that has raised it', () => 
 test('a recreated cluster with users is offered a recovery before its first quorum', () => {
   const leaderless = {
     ...guarded('main-0', { hasQuorum: false, hasLeader: false, isLeader: false }).report,
-    ...{ voterIds: [1n, 2n, 3n], logEnd: { term: 2, index: 200 } },
+    voterIds: [1n, 2n, 3n],
+    logEnd: { term: 2, index: 200 },
   };
   const view = { kind: 'unreachable', memberName: 'main-0', reason: '', leaderless } as const;
   const adopted = { 'main-0': { volume: { origin: 'earlier' } } };

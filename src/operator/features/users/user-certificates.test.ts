@@ -15,7 +15,7 @@ const renewalMs = 61 * 86_400_000;
 function userOf(name: string, spec: object = {}): EtcdUser {
   return readEtcdUser({
     metadata: { name, uid: name },
-    ...{ spec: { clusterRef: 'main', ...spec } },
+    spec: { clusterRef: 'main', ...spec },
   });
 }
 

@@ -15,7 +15,7 @@ test('a LimitRange governs the resources that it names, and a quota for a QoS cl
     ['resourceQuota', { scopeSelector: byQos }, ['cpu', 'memory']],
   ] as const) {
     const api = new FakeApiServer();
-    api.store(resources[kind], { metadata: { namespace: 'db', name: 'policy' }, ...{ spec } });
+    api.store(resources[kind], { metadata: { namespace: 'db', name: 'policy' }, spec });
     assert.deepEqual(await readGovernedResources(api, 'db'), expected);
     assert.deepEqual(await readGovernedResources(api, 'other'), []);
   }

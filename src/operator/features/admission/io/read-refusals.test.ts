@@ -50,7 +50,9 @@ const resizing = { allocatedResourceStatuses: { storage: 'ControllerResizeInProg
 /** What a claim with this status is taken for after these events, and how often they were read. */
 async function resizeAfter(status: object, ...events: readonly (readonly string[])[]) {
   const items = events.map(([reason, note], at) => ({
-    ...{ metadata: { resourceVersion: String(at) }, reason, note },
+    metadata: { resourceVersion: String(at) },
+    reason,
+    note,
   }));
   let reads = 0;
   const list = async () => {

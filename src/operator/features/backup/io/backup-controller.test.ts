@@ -88,7 +88,7 @@ class Bench {
 
   declare(resource: Resource, name: string, spec: object): void {
     const metadata = { namespace: 'db', name, generation: 1 };
-    this.server.store(resource, { metadata, ...{ spec: { clusterRef: 'main', ...spec } } });
+    this.server.store(resource, { metadata, spec: { clusterRef: 'main', ...spec } });
   }
 
   get<T>(resource: Resource, name: string): T | undefined {
@@ -113,10 +113,10 @@ class Bench {
     const labels = { 'batch.kubernetes.io/job-name': name };
     this.server.store(resources.pod, {
       metadata: { namespace: 'db', name: `${name}-pod`, labels },
-      ...{ status },
+      status,
     });
     const condition = { type: isGood ? 'Complete' : 'Failed', status: 'True' };
-    this.server.store(resources.job, { ...job, ...{ status: { conditions: [condition] } } });
+    this.server.store(resources.job, { ...job, status: { conditions: [condition] } });
   }
 
   editSchedule(name: string, changes: object): void {
@@ -126,7 +126,7 @@ class Bench {
     );
     this.server.store(resources.etcdBackupSchedule, {
       ...before,
-      ...{ spec: { ...before?.spec, ...changes } },
+      spec: { ...before?.spec, ...changes },
     });
   }
 
@@ -140,7 +140,7 @@ class Bench {
       podIP: '127.0.0.1',
       containerStatuses: [{ name: backupContainer, ...container }],
     };
-    this.server.store(resources.pod, { metadata, ...{ status } });
+    this.server.store(resources.pod, { metadata, status });
   }
 
   /** The `Streaming` condition after the next periodic pass. */
@@ -169,9 +169,9 @@ class Bench {
     const { kind = '', apiVersion = '', metadata } = cronJob;
     const owner = { kind, apiVersion, name, uid: metadata?.uid ?? '', controller: true };
     const { metadata: template, spec } = cronJob.spec.jobTemplate;
-    const job: KubernetesObject = {
+    const job = {
       metadata: { ...template, namespace: 'db', name: `${name}-${at}`, ownerReferences: [owner] },
-      ...{ spec },
+      spec,
     };
     this.server.store(resources.job, job);
     return `${name}-${at}`;
@@ -421,7 +421,7 @@ test('a stream restarts when its public keys change, and for no other change of 
   const podWith = async (data: object) => {
     bench.server.store(resources.secret, {
       metadata: { namespace: 'db', name: 'keys' },
-      ...{ data },
+      data,
     });
     await bench.streaming();
     assert.ok(bench.stream);

@@ -56,12 +56,12 @@ test('a trial Job restores as a member would, and its pod reports the result', a
   const terminated = { exitCode: 1, reason: 'Error', message: 'its checksum is not the one\n' };
   const status = { containerStatuses: [{ name: backupContainer, state: { terminated } }] };
   const labels = { 'batch.kubernetes.io/job-name': named.name };
-  server.store(resources.pod, { metadata: { namespace: 'db', name: 'p', labels }, ...{ status } });
+  server.store(resources.pod, { metadata: { namespace: 'db', name: 'p', labels }, status });
   const again = await trials.observe(objects, cluster);
   assert.equal(again?.state, 'running');
   assert.match(again.message, /will be retried: its checksum/);
   const failed = { conditions: [{ type: 'Failed', status: 'True' }] };
-  change({ ...job, ...{ status: failed } });
+  change({ ...job, status: failed });
   const found = await trials.observe(objects, cluster);
   assert.equal(found?.state, 'failed');
   assert.match(
@@ -113,9 +113,9 @@ test('a trial without a pod, past its deadline or refused with candidates says s
   const state = { terminated: { exitCode: 1, message } };
   const status = { containerStatuses: [{ name: backupContainer, state }] };
   const labels = { 'batch.kubernetes.io/job-name': named.name };
-  server.store(resources.pod, { metadata: { namespace: 'db', name: 'p', labels }, ...{ status } });
+  server.store(resources.pod, { metadata: { namespace: 'db', name: 'p', labels }, status });
   const conditions = [{ type: 'Failed', status: 'True', reason: 'DeadlineExceeded' }];
-  change({ ...job, ...{ status: { conditions } } });
+  change({ ...job, status: { conditions } });
   assert.equal(
     (await trials.observe(objects, cluster))?.message.split('; to try again')[0],
     `not done within spec.restore.timeout (7200 s): Error: choose one: ${choices.join('; ')}`,

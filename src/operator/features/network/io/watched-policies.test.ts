@@ -26,7 +26,12 @@ async function begin(t: TestContext, server: FakeApiServer, cacheBytesMax?: numb
   server.store(resources.etcdCluster, manifest as KubernetesObject);
   const clock = new ManualClock();
   const controller = new Controller({
-    ...{ client: server, namespaces: [], settings: inPod, clock, log: silentLog, cacheBytesMax },
+    client: server,
+    namespaces: [],
+    settings: inPod,
+    clock,
+    log: silentLog,
+    cacheBytesMax,
     metrics: new OperatorMetrics({ queueDepth: () => 0, isLeading: () => true }),
     events: new EventRecorder(server, 'test', clock, silentLog),
     mayAct: () => true,

@@ -18,7 +18,7 @@ test("only the retained volume of a member's claim counts, until that is back", 
     ['doomed', 'disk-main-0', 'Delete'],
   ] as const) {
     const spec = { persistentVolumeReclaimPolicy, claimRef: { name: claimName, uid } };
-    server.store(resources.volume, { metadata: { name }, ...{ spec } });
+    server.store(resources.volume, { metadata: { name }, spec });
   }
   const left = new DeletedClaims(server, new ManualClock());
   const read = (...volumeClaims: object[]) => left.read(cluster, { statefulSets, volumeClaims });

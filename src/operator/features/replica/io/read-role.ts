@@ -66,6 +66,7 @@ function recordOf(stored: StoredRecord): ReplicaRecord {
       reason: short(request.reason),
       message: short(request.message),
     },
-    ...{ verified, promotion },
+    verified,
+    promotion,
   };
 }

@@ -16,8 +16,14 @@ const keptVolumes = names.map((name) => {
 const restore = { destination: { pvc: { claimName: 'backups' } } };
 const successor = { id: '0002bbbb', clusterID: 'c2', began: 'restored', revision: 99, time: 't' };
 const dataAt = (revision: number) => ({
-  ...{ clusterID: 'c1', memberID: `${revision}`, voters: ['7', '8'], learners: [] },
-  ...{ term: 2, index: revision, revision, writtenAt: '2026-12-23T13:00:00Z' },
+  clusterID: 'c1',
+  memberID: `${revision}`,
+  voters: ['7', '8'],
+  learners: [],
+  term: 2,
+  index: revision,
+  revision,
+  writtenAt: '2026-12-23T13:00:00Z',
 });
 
 function kubernetes(seen: Parameters<typeof readVolumes>[1]) {
@@ -37,7 +43,7 @@ function kubernetes(seen: Parameters<typeof readVolumes>[1]) {
       const name = metadata?.name ?? '';
       server.store(resources.pod, {
         metadata: { namespace: 'db', name, labels: { 'batch.kubernetes.io/job-name': name } },
-        ...{ status: { containerStatuses: [{ name: 'backup', state: { terminated } }] } },
+        status: { containerStatuses: [{ name: 'backup', state: { terminated } }] },
       });
     }
   };

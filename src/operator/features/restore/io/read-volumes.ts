@@ -134,7 +134,10 @@ function successorQuestion(
   const { cluster } = reader;
   const place = destinationAccess(source.place);
   const args = [
-    ...[place.location, ...place.flags, `--cluster-id=${clusterId}`, `--revision=${revision}`],
+    place.location,
+    ...place.flags,
+    `--cluster-id=${clusterId}`,
+    `--revision=${revision}`,
     `--result-file=${terminationMessagePath}`,
   ].map(literal);
   const work = { image: imageOf(reader), command: ['backup', 'successor'], args };

@@ -241,7 +241,8 @@ class OldInstallation {
     const tls = client &&
       isOldName(source, name) && {
         ...own.tls,
-        ...{ caBundle: client.caBundle, serverName: client.serverName },
+        caBundle: client.caBundle,
+        serverName: client.serverName,
         ...(certificate && key && { certificate, key }),
       };
     return { ...(password && { user: { name: rootUser, password } }), ...own, ...(tls && { tls }) };
@@ -371,7 +372,15 @@ class OldInstallation {
     const hasOld = !source || isMoving(takeoverOf(cluster)?.phase);
     const claims = hasOld ? await list<V1PersistentVolumeClaim>(resources.volumeClaim) : [];
     const seen = {
-      ...{ stored, aliases, statefulSet, hookJob, services, anchor, record, pods, claims },
+      stored,
+      aliases,
+      statefulSet,
+      hookJob,
+      services,
+      anchor,
+      record,
+      pods,
+      claims,
       copies: [...this.#secrets.keys()],
     };
     if (source !== undefined) return seen;

@@ -68,7 +68,7 @@ test("a person's Secret is never given an owner", async () => {
   const { server, look } = await withSecret('Delete');
   const data = { password: Buffer.from('mine').toString('base64') };
   server.remove(resources.secret, name);
-  server.store(resources.secret, { metadata: name, ...{ data } });
+  server.store(resources.secret, { metadata: name, data });
   assert.deepEqual(await look('Delete'), []);
 });
 

@@ -56,7 +56,7 @@ function world() {
     const cluster = clusterOf({ tls: { client: { clientCertAuth } } }, { status: { endpoints } });
     const user = readEtcdUser({
       metadata: { ...at, name: 'app', uid },
-      ...{ spec: { clusterRef: 'main', ...spec } },
+      spec: { clusterRef: 'main', ...spec },
     });
     const found = { isEnabled: true, users: new Map([['app', []]]), roles: new Map() };
     const access = { users: [user], roles: [], found, passwords: new Map(), refused: new Map() };
@@ -128,8 +128,12 @@ test('no user gets a shared certificate that logs in with more rights', async ()
     ['made-by-hand', undefined],
   ] as const) {
     const { certPem } = issueCertificate({
-      ...{ notBefore: new Date(0), notAfter: new Date(1e12), serial: Uint8Array.of(1) },
-      ...{ subject: { commonName }, hosts: [], forClients: true },
+      notBefore: new Date(0),
+      notAfter: new Date(1e12),
+      serial: Uint8Array.of(1),
+      subject: { commonName },
+      hosts: [],
+      forClients: true,
     });
     assert.equal((await pass({ replaced: { 'tls.crt': certPem } }))?.['tls.key'], key);
   }
@@ -159,7 +163,7 @@ test('it belongs to the present EtcdUser, unless that is retained', async () => 
 
 test('another Secret of its name is left alone', async () => {
   const { pass, client, notes, problem } = world();
-  client.store(resources.secret, { metadata: at, ...{ data: { password: btoa('mine') } } });
+  client.store(resources.secret, { metadata: at, data: { password: btoa('mine') } });
   assert.deepEqual(await pass(), { password: 'mine' });
   assert.match(notes.join(), /main-app-connection is not written: it exists/);
   assert.equal(problem(), 'NameTaken');

@@ -25,7 +25,7 @@ class Etcd {
 }
 
 const spec = { clusterRef: 'main', passwordSecretRef: { name: 'login' } };
-const user = readEtcdUser({ metadata: { name: 'app', uid: 'u' }, ...{ spec } });
+const user = readEtcdUser({ metadata: { name: 'app', uid: 'u' }, spec });
 const wanted = desiredAccess(clusterOf({}), [], [user]);
 
 async function ask(access: EtcdAccess, etcd: Etcd): Promise<string> {

@@ -31,7 +31,7 @@ class Scene {
 
   constructor(more: object = {}) {
     const spec = { clusterRef: 'main', passwordSecretRef: { name: 'login' }, secretCopies: [copy] };
-    this.server.store(resources.etcdUser, { metadata: at, ...{ spec: { ...spec, ...more } } });
+    this.server.store(resources.etcdUser, { metadata: at, spec: { ...spec, ...more } });
   }
 
   static async delivered(more?: object): Promise<Scene> {
@@ -71,7 +71,7 @@ class Scene {
   }
 
   consent(data: Record<string, string>): this {
-    this.server.store(resources.configMap, { metadata: consentAt, ...{ data } });
+    this.server.store(resources.configMap, { metadata: consentAt, data });
     return this;
   }
 
@@ -152,7 +152,7 @@ test("neither a foreign Secret nor another sender's copy is changed or deleted",
   for (const annotations of [{}, { 'etcd-ts.dev/copy-of': 'other/app' }]) {
     const scene = new Scene().consent({ etcd: 'db/app' });
     const data = { password: btoa('theirs') };
-    scene.server.store(resources.secret, { metadata: { ...copy, annotations }, ...{ data } });
+    scene.server.store(resources.secret, { metadata: { ...copy, annotations }, data });
     assert.equal(await scene.settle(), 'NameTaken');
     await scene.edit({ spec: { secretCopies: [] } });
     assert.deepEqual([await scene.settle(), scene.data], ['AsDeclared', { password: 'theirs' }]);

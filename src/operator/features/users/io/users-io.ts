@@ -8,7 +8,10 @@ export function usersIo(context: Context): FeatureIo {
   const access = new AccessObserver(platform.objects, clock, context.tokens);
   const managed = () => ({ cluster: context.cluster(), access, connections });
   const users = new AccessReconciler({
-    ...{ client: platform.objects, events: platform, advice: settings.advice, clock },
+    client: platform.objects,
+    events: platform,
+    advice: settings.advice,
+    clock,
     copyClient: platform.copyClient,
     log,
     assertMayAct: () => {
