@@ -45,8 +45,13 @@ for (const count of counts) {
     const then = await fill(client, count);
     await fill(client, count);
     const line = [
-      ...['backup', 'rewind', `--endpoints=${cluster.endpoints}`, '--prefix=/tenant/', '--yes'],
-      ...[`--to-revision=${then}`, `--undo-file=${folder}/undo`],
+      'backup',
+      'rewind',
+      `--endpoints=${cluster.endpoints}`,
+      '--prefix=/tenant/',
+      '--yes',
+      `--to-revision=${then}`,
+      `--undo-file=${folder}/undo`,
     ];
     const startMs = performance.now();
     const { stdout } = await runProgram(etcdTs, line, { env });

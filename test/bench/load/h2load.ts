@@ -62,9 +62,20 @@ export async function runH2load(
   const logPath = join(target.folder, `h2load-${runs}.log`);
   writeFileSync(bodyPath, framed(request.message));
   const args = [
-    ...['-n', String(total), '-c', String(clients), '-m', String(shape.streams)],
-    ...['-d', bodyPath, '--log-file', logPath],
-    ...['-H', 'content-type: application/grpc', '-H', 'te: trailers'],
+    '-n',
+    String(total),
+    '-c',
+    String(clients),
+    '-m',
+    String(shape.streams),
+    '-d',
+    bodyPath,
+    '--log-file',
+    logPath,
+    '-H',
+    'content-type: application/grpc',
+    '-H',
+    'te: trailers',
     `${endpoint.includes('://') ? '' : 'http://'}${endpoint}${request.path}`,
   ];
   writeFileSync(logPath, '');

@@ -65,10 +65,15 @@ export class KubeApiserver implements AsyncDisposable {
     const link = join(folder, name);
     if (!existsSync(link)) symlinkSync(program(), link);
     this.#process = new RunningCommand(link, [
-      ...[`--cert-dir=${folder}`, `--token-auth-file=${tokens}`],
-      ...['--bind-address=127.0.0.1', '--advertise-address=127.0.0.1', `--secure-port=${port}`],
-      ...['--endpoint-reconciler-type=none', '--service-cluster-ip-range=10.0.0.0/24'],
-      ...[`--service-account-key-file=${key}`, `--service-account-signing-key-file=${key}`],
+      `--cert-dir=${folder}`,
+      `--token-auth-file=${tokens}`,
+      '--bind-address=127.0.0.1',
+      '--advertise-address=127.0.0.1',
+      `--secure-port=${port}`,
+      '--endpoint-reconciler-type=none',
+      '--service-cluster-ip-range=10.0.0.0/24',
+      `--service-account-key-file=${key}`,
+      `--service-account-signing-key-file=${key}`,
       '--service-account-issuer=https://kubernetes.default.svc',
       ...flags,
     ]);

@@ -66,7 +66,9 @@ function start(target: Target): Promise<KubeApiserver> {
   const { urls, ca, cert, key } = target.mutualTls;
   return KubeApiserver.start(target.folder, [
     `--etcd-servers=${urls.join(',')}`,
-    ...[`--etcd-cafile=${ca}`, `--etcd-certfile=${cert}`, `--etcd-keyfile=${key}`],
+    `--etcd-cafile=${ca}`,
+    `--etcd-certfile=${cert}`,
+    `--etcd-keyfile=${key}`,
     '--etcd-compaction-interval=0',
   ]);
 }

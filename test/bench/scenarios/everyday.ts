@@ -33,7 +33,10 @@ async function send(target: Target, scale: Scale, load: Load): Promise<Figures> 
   const revision = await target.revision();
   const cpuBefore = target.cpuSeconds();
   const { units, steps, seconds, cpuSeconds, p99Ms } = await runGoClient({
-    ...{ endpoint, prefix: '/registry/pods/', bytes: objectBytes, seconds: scale.seconds },
+    endpoint,
+    prefix: '/registry/pods/',
+    bytes: objectBytes,
+    seconds: scale.seconds,
     objects: keysAt(scale, draw(scale.seed, objectCounts)),
     seed: scale.seed + scale.pair,
     ...load,

@@ -72,8 +72,12 @@ async function compaction(target: Target, scale: Scale): Promise<Figures> {
 async function largeLists(target: Target, scale: Scale): Promise<Figures> {
   return await whileWriting(target, scale, async () => {
     const { units } = await runGoClient({
-      ...{ load: 'large-list', endpoint: target.endpoint, prefix: 'key-', workers: 2 },
-      ...{ seconds: scale.seconds, seed: scale.seed + scale.pair },
+      load: 'large-list',
+      endpoint: target.endpoint,
+      prefix: 'key-',
+      workers: 2,
+      seconds: scale.seconds,
+      seed: scale.seed + scale.pair,
       objects: keysAt(scale, 1_000_000),
       batch: [keysAt(scale, 300_000), keysAt(scale, 400_000)],
     });
