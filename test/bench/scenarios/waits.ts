@@ -120,14 +120,18 @@ const serve: Wait = {
       `--initial-cluster=${cluster}`,
       `--initial-advertise-peer-urls=${member.peerUrl}`,
     ];
-    return await timed(async () => {
-      await (launcher === undefined
-        ? run(peerProgram('etcdutl'), 'snapshot', 'restore', ...words)
-        : run(launcher, 'backup', 'restore', ...words));
-      member.start(cluster, 'new');
-      await member.ready(startMsMax);
-      await readLastKey(member, keys);
-    }).finally(() => member.kill('SIGKILL'));
+    try {
+      return await timed(async () => {
+        await (launcher === undefined
+          ? run(peerProgram('etcdutl'), 'snapshot', 'restore', ...words)
+          : run(launcher, 'backup', 'restore', ...words));
+        member.start(cluster, 'new');
+        await member.ready(startMsMax);
+        await readLastKey(member, keys);
+      });
+    } finally {
+      await member.kill('SIGKILL');
+    }
   },
 };
 
