@@ -18,12 +18,12 @@ test('a disk is slow for ten minutes after three slow writes, and not after fewe
     share.logWriteEnded(100);
     return share.isContended;
   };
-  assert.deepEqual([19, 19, 19, 20, 20].map(afterWriteOf), Array(5).fill(false));
-  assert.equal(afterWriteOf(20), true);
+  assert.deepEqual([49, 49, 49, 50, 50].map(afterWriteOf), Array(5).fill(false));
+  assert.equal(afterWriteOf(50), true);
   clock.advance(590_000);
   assert.equal(afterWriteOf(1), true);
   clock.advance(10_000);
-  assert.deepEqual([1, 20, 20, 20].map(afterWriteOf), [false, false, false, true]);
+  assert.deepEqual([1, 50, 50, 50].map(afterWriteOf), [false, false, false, true]);
 });
 
 test('a busy event loop does not make a disk slow', () => {

@@ -1,7 +1,11 @@
 import type { Clock } from '../../../base/clock.ts';
 
-/** A disk counts as slow while so many writes of the log have waited this long for it recently. */
-const slow = { writes: 3, waitMs: 20, withinMs: 10 * 60_000 };
+/**
+ * A disk counts as slow while this many recent writes of the log have each waited `waitMs` for it.
+ * A fast disk under a saturating load often stalls for 20 or 30 ms. Pacing would gain nothing
+ * there, and would cost a tenth of the rate.
+ */
+const slow = { writes: 3, waitMs: 50, withinMs: 10 * 60_000 };
 /** The volume's guard repeats its call at least once a second while room is short. */
 const hurryMs = 2_000;
 /** A log that has written nothing for this long leaves the whole disk to other work. */
