@@ -87,7 +87,8 @@ export class WriteBehindBackend implements FileBackend {
     // lmdb holds a copy of each changed page in memory, and every key may be on its own page.
     this.#partChangesMax = memoryShare(partChangesMax, 1 / 16 / pageBytes, memoryBytes);
     this.#backlogBytes = memoryShare(limits.pendingBacklogBytesMax, 1 / 32, memoryBytes);
-    const pool = new ChunkPool(this.#backlogBytes / 4 / chunkBytes);
+    // While a checkpoint is paced, writes fill most of the backlog before each commit frees it.
+    const pool = new ChunkPool(this.#backlogBytes / chunkBytes);
     const cacheBytes = memoryShare(limits.readCacheBytesMax, 1 / 32, memoryBytes);
     const lookupsMin = limits.readCacheLookupsMin;
     const cacheOf = (share: number) => ({ bytesMax: share * cacheBytes, lookupsMin, clock });
