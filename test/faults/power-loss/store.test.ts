@@ -13,17 +13,21 @@ import { systemClock } from '../../../src/base/clock.ts';
 import { yieldToLoop } from '../../../src/base/end-of-turn.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
+import { findNativeCalls } from '../../../src/base/system/c-library.ts';
 import { exportBuckets } from '../../../src/etcd/state/apply/state-transfer.ts';
 import type { Backend } from '../../../src/etcd/storage/backend/backend.ts';
 import { LmdbBackend } from '../../../src/etcd/storage/backend/lmdb/lmdb-backend.ts';
 import { ReplaceableBackend } from '../../../src/etcd/storage/backend/replaceable-backend.ts';
 import { WriteBehindBackend } from '../../../src/etcd/storage/backend/write-behind/write-behind.ts';
 import { nodeDisk } from '../../../src/etcd/storage/file-system/node-disk.ts';
+import { canWriteBack } from '../../../src/etcd/storage/file-system/range-writeback.ts';
 import type { InternalRaftRequestInit } from '../../../src/proto/generated/etcdserverpb.ts';
 import type { Entry } from '../../../src/proto/generated/raftpb.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 import { requestEntry, StateMachine } from '../../support/member/state-machine.ts';
 import { testSeed } from '../../support/seed.ts';
 import { MemoryBackend } from '../../support/storage/memory-backend.ts';
+import { slowShare } from '../../support/storage/slow-share.ts';
 
 const cuts = Number(process.env['POWER_LOSS_CUTS'] ?? 10);
 const seed = testSeed();
@@ -116,6 +120,23 @@ class Pages {
     }
   }
 
+  /**
+   * Call it when a checkpoint has begun, with writes to follow. The returned function records its
+   * end. It counts only the pages of this moment as durable, although the sync also takes later ones.
+   */
+  checkpointBegan(): () => void {
+    this.look();
+    const counts = new Map(Array.from(this.#folders, ([name, one]) => [name, one.images.length]));
+    return () => {
+      for (const [name, folder] of this.#folders) {
+        // A folder that a defragmentation has replaced may have been removed meanwhile.
+        folder.checkpoint = readIfThere(join(this.#root, name, 'checkpoint')) ?? folder.checkpoint;
+        folder.images.splice(0, (counts.get(name) as number) - 1);
+        folder.durable = folder.images[0] as Buffer;
+      }
+    };
+  }
+
   /** Returns the number of pages that lost their latest write. */
   cutInto(root: string, random: Random): number {
     let lost = 0;
@@ -146,14 +167,37 @@ function readIfThere(path: string): Buffer | undefined {
   }
 }
 
+/** A disk that counts as slow. Its clock stands still, so paced work waits until `rest`. */
+class SlowDisk {
+  readonly #clock = new ManualClock();
+  readonly share = slowShare(this.#clock);
+  /** The store that was opened last. */
+  file: LmdbBackend | undefined;
+
+  constructor() {
+    this.rest();
+  }
+
+  /** The log goes quiet, which leaves the whole disk to the store. */
+  rest(): void {
+    this.#clock.advance(1_000);
+  }
+}
+
 /** `isBehind` adds write-behind, as in a member; otherwise each batch is committed at once. */
-async function openAt(root: string, isBehind: boolean): Promise<ReplaceableBackend> {
+async function openAt(
+  root: string,
+  isBehind: boolean,
+  slow?: SlowDisk,
+): Promise<ReplaceableBackend> {
   const name = readdirSync(root).sort().at(-1) ?? '0000';
   return await ReplaceableBackend.open(join(root, name), {
     disk: nodeDisk,
     log: silentLog,
     open: async (dir) => {
-      const backend = await LmdbBackend.open({ dir, disk: nodeDisk, log: silentLog });
+      const disk = slow ? { ...nodeDisk, share: slow.share } : nodeDisk;
+      const backend = await LmdbBackend.open({ dir, disk, log: silentLog });
+      if (slow) slow.file = backend;
       return isBehind ? new WriteBehindBackend(backend, systemClock) : backend;
     },
     yieldToLoop,
@@ -180,6 +224,10 @@ async function applyAll(machine: StateMachine, log: readonly Entry[]): Promise<v
   }
 }
 
+/** When the power is cut. Without `sync_file_range` no checkpoint is paced. */
+const endings = ['at any time', 'during a paced checkpoint', 'after a paced checkpoint'] as const;
+type Ending = (typeof endings)[number];
+
 class Life {
   readonly #random: Random;
   readonly #requests: Requests;
@@ -187,6 +235,7 @@ class Life {
   readonly log: Entry[] = [];
   lost = 0;
   replayed = 0;
+  pacedCuts = 0;
   #root: string;
   #cuts = 0;
 
@@ -198,9 +247,10 @@ class Life {
   }
 
   /** Runs the store from its start until a power cut in the middle of its work. */
-  async liveAndDie(): Promise<void> {
+  async liveAndDie(ending: Ending): Promise<void> {
     const random = this.#random;
-    const backend = await openAt(this.#root, random.below(2) === 0);
+    const slow = new SlowDisk();
+    const backend = await openAt(this.#root, random.below(2) === 0, slow);
     const machine = new StateMachine(backend);
     await machine.state.store.resumeCompaction();
     await applyAll(machine, this.log);
@@ -229,14 +279,40 @@ class Life {
         promised = machine.applier.appliedIndex;
       }
     }
+    if (ending !== 'at any time' && canWriteBack()) {
+      const { appliedIndex } = machine.applier;
+      slow.share.logWriteEnded(1);
+      const checkpoint = backend.checkpoint('routine');
+      while (slow.file?.isPacing !== true) await yieldToLoop();
+      const ended = pages.checkpointBegan();
+      await this.#commitBesidePacing(machine, slow, pages);
+      if (ending === 'after a paced checkpoint') {
+        slow.rest();
+        await checkpoint;
+        ended();
+        promised = appliedIndex;
+      }
+      this.pacedCuts += 1;
+    }
     pages.look();
     const left = this.#newRoot();
     this.lost += pages.cutInto(left, random);
+    slow.rest();
     await machine.state.store.stop();
     await backend.close();
     rmSync(this.#root, { recursive: true });
     this.#root = left;
     await this.#comesBack(promised);
+  }
+
+  /** Readers force such commits. They must reuse no page of the last checkpoint, or of the next. */
+  async #commitBesidePacing(machine: StateMachine, slow: SlowDisk, pages: Pages): Promise<void> {
+    for (let commits = 0; commits < 6; commits += 1) {
+      await this.#apply(machine, 1 + this.#random.below(20));
+      await machine.state.backend.drain();
+      pages.look();
+    }
+    assert.ok(slow.file?.isPacing, 'the checkpoint is still being paced');
   }
 
   async #apply(machine: StateMachine, count: number): Promise<void> {
@@ -275,22 +351,28 @@ class Life {
 
 test(`after ${cuts} power cuts the store and the log reproduce the lost state`, async (t) => {
   t.diagnostic(`SEED=${seed}`);
+  await findNativeCalls();
   const base = mkdtempSync(join(tmpdir(), 'power-loss-'));
   try {
     let lost = 0;
     let replayed = 0;
+    let paced = 0;
     // Short runs keep the log short, which the reference replays from its start.
     for (let done = 0; done < cuts; ) {
       const dir = join(base, `log-${done}`);
       mkdirSync(dir);
       const life = new Life(dir, seededRandom(seed + done));
-      for (let i = 0; i < 5 && done < cuts; i += 1, done += 1) await life.liveAndDie();
+      for (let i = 0; i < 5 && done < cuts; i += 1, done += 1) {
+        await life.liveAndDie(endings[done % endings.length] as Ending);
+      }
       lost += life.lost;
       replayed += life.replayed;
+      paced += life.pacedCuts;
       rmSync(dir, { recursive: true });
     }
     assert.ok(lost > 0 && replayed > 0, `${lost} pages lost, ${replayed} entries replayed`);
-    t.diagnostic(`${lost} pages lost, ${replayed} entries replayed`);
+    assert.ok(paced > 0 || cuts < 2 || process.platform !== 'linux', 'no checkpoint was paced');
+    t.diagnostic(`${lost} pages lost, ${replayed} entries replayed, ${paced} checkpoints paced`);
   } finally {
     rmSync(base, { recursive: true, force: true });
   }

@@ -4,6 +4,8 @@ import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
 import { loggingDisk } from '../../../../test/support/storage/logging-disk.ts';
 import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { slowShare } from '../../../../test/support/storage/slow-share.ts';
+import { newDisk } from '../../../../test/support/storage/wal-history.ts';
+import { Wal } from '../wal/wal.ts';
 import { DiskShare } from './disk-share.ts';
 import { SyncBehind } from './sync-behind.ts';
 
@@ -81,4 +83,18 @@ test('a large file goes to a slow disk in portions, each after a write of the lo
   await writes.end();
   assert.ok(bytes.equals(memory.contents('/copy')));
   assert.match(lines.at(-1) ?? '', /^write durably \/copy 524288 bytes at 2097152$/);
+});
+
+test('a write of the log that fails does not hold other work back for good', async () => {
+  const clock = new ManualClock();
+  const [share, memory] = [slowShare(clock), await newDisk()];
+  const disk = Object.assign(loggingDisk(memory, []), { share });
+  const wal = await Wal.create('/member/wal', Uint8Array.of(8, 1), disk, { segmentBytes: 65_536 });
+  memory.failSync(1);
+  const entry = { type: 0, term: 1, index: 1, data: new Uint8Array(10) };
+  await assert.rejects(wal.append([entry], undefined, true));
+  assert.equal(share.isContended, true);
+  clock.advance(500);
+  assert.equal(share.isContended, false);
+  await wal.close();
 });

@@ -11,6 +11,7 @@ import { silentLog } from '../../../../base/log.ts';
 import { findNativeCalls } from '../../../../base/system/c-library.ts';
 import { nodeDisk } from '../../file-system/node-disk.ts';
 import { canWriteBack } from '../../file-system/range-writeback.ts';
+import { ReplaceableBackend } from '../replaceable-backend.ts';
 import { WriteBehindBackend } from '../write-behind/write-behind.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
 
@@ -65,4 +66,34 @@ test('a checkpoint that somebody waits for hurries a routine one', { skip }, asy
   await beside(Promise.all([routine, backend.checkpoint()]), () => {});
   assert.equal(file.isPacing, false);
   await beside(backend.close(), () => {});
+});
+
+test('a routine checkpoint does not hold up a defragmentation', { skip }, async (t) => {
+  const root = mkdtempSync(`${tmpdir()}/etcdts-store-sync-`);
+  t.after(() => rmSync(root, { recursive: true, force: true }));
+  await findNativeCalls();
+  // The clock stands still, so a routine checkpoint that is paced would never end.
+  const clock = new ManualClock();
+  const disk = { ...nodeDisk, share: slowShare(clock) };
+  const backend = await ReplaceableBackend.open(`${root}/0000`, {
+    disk,
+    log: silentLog,
+    open: async (dir) =>
+      new WriteBehindBackend(await LmdbBackend.open({ dir, disk, log: silentLog }), clock),
+    yieldToLoop,
+  });
+  const checkpoints: Promise<void>[] = [];
+  let isOver = false;
+  const defragmenting = backend.defragment().finally(() => (isOver = true));
+  // One comes before the defragmentation has begun its copy, and the others during that copy.
+  while (!isOver) {
+    const key = utf8Bytes(`key-${checkpoints.length}`);
+    backend.write((txn) => txn.put('index', key, new Uint8Array(3_000)));
+    checkpoints.push(backend.checkpoint('routine'));
+    await Promise.race([checkpoints.at(-1), defragmenting]);
+  }
+  await defragmenting;
+  assert.ok(checkpoints.length > 2, `${checkpoints.length} checkpoints`);
+  clock.advance(1_000);
+  await Promise.all([...checkpoints, backend.close()]);
 });
