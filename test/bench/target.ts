@@ -143,12 +143,22 @@ export class Target {
     return this.#client;
   }
 
-  /** Connects to the mutual TLS port of the member with this plain endpoint, until `close`. */
-  mutualClient(endpoint: string): EtcdClient {
+  /** The mutual TLS port of the member with this plain endpoint, and what its clients need. */
+  mutualPort(endpoint: string) {
     const { urls, ca, cert, key } = this.mutualTls;
     const url = urls[this.members.findIndex((member) => member.endpoint === endpoint)] as string;
-    const tls = credentials.createSsl(readFileSync(ca), readFileSync(key), readFileSync(cert));
-    const client = new EtcdClient(new URL(url).host, undefined, tls);
+    const tls = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
+    return { host: new URL(url).host, tls };
+  }
+
+  /** Connects to that port, until `close`. */
+  mutualClient(endpoint: string): EtcdClient {
+    const { host, tls } = this.mutualPort(endpoint);
+    const client = new EtcdClient(
+      host,
+      undefined,
+      credentials.createSsl(tls.ca, tls.key, tls.cert),
+    );
     this.#mutualClients.push(client);
     return client;
   }

@@ -1,7 +1,7 @@
-import { GrpcConnection } from './grpc-connection.ts';
+import { type CallSink, type Credentials, GrpcConnection } from './grpc-connection.ts';
 import { Latencies } from './latencies.ts';
 
-export type Shape = { readonly connections: number; readonly streams: number };
+export type Shape = Credentials & { readonly connections: number; readonly streams: number };
 
 export const crowd: Shape = { connections: 50, streams: 20 };
 export const alone: Shape = { connections: 1, streams: 1 };
@@ -95,7 +95,7 @@ class UnaryLoad {
       messages[slot - firstSlot] = 0;
       slots.set(connection.call(requests.next(slot), true), slot);
     };
-    const connection = new GrpcConnection(endpoint, path, {
+    const sink: CallSink = {
       message: (streamId, bytes, from, to) => {
         const slot = slots.get(streamId) as number;
         messages[slot - firstSlot] = (messages[slot - firstSlot] as number) + 1;
@@ -114,7 +114,8 @@ class UnaryLoad {
         if (this.#undone === 0) this.#finish();
         else start(slot);
       },
-    });
+    };
+    const connection = new GrpcConnection(endpoint, path, sink, this.#shape);
     this.#starts.push(() => {
       for (let i = 0; i < streams; i += 1) start(firstSlot + i);
     });

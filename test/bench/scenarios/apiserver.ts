@@ -17,6 +17,7 @@ import {
 } from '../../../src/proto/generated/etcdserverpb.ts';
 import { until } from '../../support/until.ts';
 import { txnPath, valueAt } from '../keyspace.ts';
+import { atRate } from '../load/at-rate.ts';
 import { KubeApiserver } from '../load/kube-apiserver.ts';
 import { Latencies } from '../load/latencies.ts';
 import { runUnaryLoad } from '../load/unary-load.ts';
@@ -118,23 +119,15 @@ async function watch(server: KubeApiserver, first: string): Promise<() => number
 async function update(server: KubeApiserver, scale: Scale): Promise<Latencies> {
   const random = seededRandom(scale.seed + scale.pair + 1);
   const latencies = new Latencies();
-  const failures: string[] = [];
   const send = async (dueMs: number): Promise<void> => {
     const name = nameOf(random.below(keysAt(scale, objectCount)));
     const body = { metadata: { name }, data: { text: drawText(random) } };
     const { code, text } = await server.send('PUT', `${path}/${name}`, body);
-    if (code !== 200) throw new Error(text);
+    if (code !== 200) throw new Error(`an update failed: ${text}`);
     latencies.add(performance.now() - dueMs);
   };
-  const sent: Promise<unknown>[] = [];
-  const startMs = performance.now();
-  while (sent.length < loads * scale.seconds * updatesPerSecond && failures.length === 0) {
-    const dueMs = startMs + (sent.length * 1000) / updatesPerSecond;
-    if (dueMs > performance.now()) await setTimeout(dueMs - performance.now());
-    sent.push(send(dueMs).catch((error: unknown) => failures.push(String(error))));
-  }
-  await Promise.all(sent);
-  if (failures.length > 0) throw new Error(`an update failed: ${failures[0]}`);
+  const count = loads * scale.seconds * updatesPerSecond;
+  await atRate(updatesPerSecond, (calls) => calls >= count, send);
   return latencies;
 }
 

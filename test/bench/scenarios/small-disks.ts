@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { VolumeSpeed } from '../../support/storage/small-volume.ts';
 import { loadKeys } from '../keyspace.ts';
+import type { Latencies } from '../load/latencies.ts';
 import { type Objects, TlsPuts } from '../load/tls-puts.ts';
 import { atLeast, type Figures, type Scale, type Scenario, type ServerSpec } from '../scenario.ts';
 import type { Target } from '../target.ts';
@@ -18,7 +19,7 @@ type Load = Pick<Scenario, 'name' | 'title' | 'goals'> & {
   readonly objects: Objects;
   /** It lasts as long as this many loads of other tables. */
   readonly length: number;
-  readonly send: (puts: TlsPuts, isOver: () => boolean) => Promise<void>;
+  readonly send: (puts: TlsPuts, isOver: () => boolean) => Promise<Latencies>;
 };
 
 const loads: readonly Load[] = [
@@ -67,17 +68,14 @@ export function onSmallDisks(members: 1 | 3, speed: VolumeSpeed): ServerSpec {
 }
 
 async function measure(target: Target, scale: Scale, load: Load): Promise<Figures> {
-  const client = target.mutualClient(await target.leader());
-  await client.status();
-  const puts = new TlsPuts(client, load.objects, scale.seed + scale.pair);
+  const puts = new TlsPuts(target, await target.leader(), load.objects, scale.seed + scale.pair);
   const [before, revision] = [target.writtenToDisk(), await target.revision()];
   const startMs = performance.now();
   const isOver = () => performance.now() - startMs > load.length * scale.seconds * 1_000;
   const stops = target.volumes.map((volume) => volume.writeBackAsLinuxDoes());
-  await load.send(puts, isOver).finally(() => stops.map((stop) => stop()));
+  const latencies = await load.send(puts, isOver).finally(() => stops.map((stop) => stop()));
   const seconds = (performance.now() - startMs) / 1_000;
   const after = target.writtenToDisk();
-  const { latencies } = puts;
   const advanced = (await target.revision()) - revision;
   if (advanced !== latencies.count)
     throw new Error(`${latencies.count} puts made ${advanced} revisions`);

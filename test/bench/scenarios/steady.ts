@@ -14,6 +14,7 @@ import {
 import type { EtcdClient } from '../../support/etcd-client.ts';
 import { until } from '../../support/until.ts';
 import { txnPath, valueAt } from '../keyspace.ts';
+import { atRate } from '../load/at-rate.ts';
 import { Latencies } from '../load/latencies.ts';
 import { measureUse } from '../measure.ts';
 import type { Figures, Scale, Scenario } from '../scenario.ts';
@@ -70,17 +71,14 @@ class SteadyLoad {
     await until('the watches are created', () => created === kinds);
   }
 
-  /** Open loop: a latency counts from the moment that its update was due. */
-  async run(isRunning: () => boolean): Promise<void> {
-    const startMs = performance.now();
-    for (let call = 0; isRunning(); call += 1) {
-      const dueMs = startMs + (call * 1_000) / (2 * updatesPerSecond);
-      if (dueMs > performance.now()) await setTimeout(dueMs - performance.now());
+  /** Every other call is an update. */
+  async run(isOver: () => boolean): Promise<void> {
+    await atRate(2 * updatesPerSecond, isOver, (dueMs, call) => {
       const key = keyOf(this.#random.below(objects));
       const sent =
         call % 2 === 0 ? this.#update(call, key, dueMs) : this.#client(call).range({ key });
-      sent.catch((error: unknown) => this.failures.push(String(error)));
-    }
+      return sent.catch((error: unknown) => this.failures.push(String(error)));
+    });
   }
 
   async #update(call: number, key: Uint8Array, dueMs: number): Promise<void> {
@@ -112,7 +110,7 @@ async function start(target: Target, scale: Scale): Promise<void> {
   await load.fill();
   await load.watchAll();
   running.set(target, load);
-  void load.run(() => target.members.every((member) => member.isRunning));
+  void load.run(() => target.members.some((member) => !member.isRunning));
 }
 
 async function run(target: Target, scale: Scale): Promise<Figures> {

@@ -66,12 +66,15 @@ test('40 puts a second all succeed, and no election happens, during maintenance'
     "a member's replacement": () => replace(target, leader, follower),
   };
   for (const [name, step] of Object.entries(steps)) {
-    const puts = new TlsPuts(client, ordinary, 1);
+    const puts = new TlsPuts(target, leader, ordinary, 1);
     const startMs = performance.now();
     let isOver = false;
-    await Promise.all([puts.atRate(40, () => isOver), step().finally(() => (isOver = true))]);
+    const [latencies] = await Promise.all([
+      puts.atRate(40, () => isOver),
+      step().finally(() => (isOver = true)),
+    ]);
     const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
-    const longest = puts.latencies.percentile(1).toFixed(0);
+    const longest = latencies.percentile(1).toFixed(0);
     t.diagnostic(`${name}: ${seconds} s, and the longest put took ${longest} ms`);
     assert.equal((await client.status()).raftTerm, raftTerm, name);
   }
