@@ -2,17 +2,17 @@ import { assert } from '../../../base/assert.ts';
 import type { DiskFile } from '../file-system/disk.ts';
 
 const READ_BYTES = 1024 * 1024;
-/** Room in front of each read, for the start of a record that the previous chunk has cut. */
+/** Room in front of each read, for the start of a record that did not fit the previous chunk. */
 const HEAD_BYTES = 128 * 1024;
 
-/** Reads each byte of a file once, in order. One read runs while the previous chunk is in use. */
+/** Reads each byte of a file once, in order. The next read runs while the caller uses a chunk. */
 export class ChunkReader {
   readonly #file: DiskFile;
   readonly #fileBytes: number;
   /** Where the next read starts. */
   #position = 0;
   #ahead: Promise<Buffer> | undefined;
-  /** The memory of the chunk in use, and memory that nothing refers to any more. */
+  /** `#current` holds the chunk in use. Nothing refers to `#spare`, so a read may reuse it. */
   #current: ArrayBufferLike | undefined;
   #spare: ArrayBufferLike | undefined;
 
@@ -22,8 +22,9 @@ export class ChunkReader {
   }
 
   /**
-   * Returns `rest`, the end of the previous chunk, followed by the next bytes: at least `bytesMin`
-   * together. With `isDoneWith`, the call after this one may overwrite that previous chunk.
+   * Returns `rest`, which is the end of the previous chunk, followed by the file's next bytes. The
+   * result has at least `bytesMin` bytes. With `isDoneWith`, the call after this one may overwrite
+   * the previous chunk.
    */
   async next(rest: Buffer, bytesMin: number, isDoneWith: boolean): Promise<Buffer> {
     const read = await (this.#ahead ?? this.#readNext());
@@ -37,7 +38,7 @@ export class ChunkReader {
       this.#spare = read.buffer;
       await this.#readInto(chunk.subarray(bytes));
     }
-    // The read takes the spare memory at once, before it is replaced below.
+    // `#readNext` takes `#spare` synchronously, so `#spare` can be replaced below.
     this.#ahead = this.#readNext();
     this.#ahead.catch(() => {}); // The next call reports it.
     this.#spare = isDoneWith ? this.#current : undefined;

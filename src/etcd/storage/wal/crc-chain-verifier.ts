@@ -10,7 +10,8 @@ const ZERO_REGISTER = 0xffff_ffff;
  *
  * Starting a CRC register at some value is the same as starting it at zero and xoring that value
  * into the first four bytes. Feeding a register its own value clears it, and zeros leave it clear.
- * So a copy of the records is rearranged like this, and clears the register if all are right:
+ * So a copy of the records is rearranged as below. The copy leaves the register clear if all CRCs
+ * are right:
  *
  *   CRC before ⊕ data │ its CRC │ zeros │ CRC before ⊕ data │ its CRC │ zeros │ …
  */
@@ -20,7 +21,10 @@ export class CrcChainVerifier {
   #length = 0;
   #scratch = new Uint8Array(0);
 
-  /** The data has at least four bytes, and starts at least four bytes after the previous one. */
+  /**
+   * Adds a record. Its data must have at least four bytes, and must start at least four bytes after
+   * the end of the previous record's data.
+   */
   add(start: number, end: number, crc: number): void {
     if (this.#length === this.#records.length) {
       const grown = new Uint32Array(2 * this.#length);
@@ -32,7 +36,7 @@ export class CrcChainVerifier {
     this.#records[this.#length++] = crc;
   }
 
-  /** Whether the records added since the last call continue `crcBefore`. */
+  /** Whether the records added since the last call continue the CRC chain from `crcBefore`. */
   holds(bytes: Uint8Array, crcBefore: number): boolean {
     const records = this.#records;
     const length = this.#length;

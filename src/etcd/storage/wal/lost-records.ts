@@ -42,8 +42,9 @@ export async function inspectTail(
 }
 
 /**
- * A length field has no checksum, and with a flipped bit the last write looks torn. But a record's
- * own fields also say where it ends, and its CRC then shows that it was written whole.
+ * Detects a complete record whose length field is damaged. That field has no checksum, so a flipped
+ * bit makes the last write look torn. But the record's protobuf fields also say where it ends, and
+ * its CRC then shows that it was written completely.
  */
 function hasWrongLength(bytes: Buffer, offset: number, crcBefore: number): boolean {
   const body = bytes.subarray(LENGTH_FIELD_BYTES);
@@ -61,7 +62,10 @@ function hasWrongLength(bytes: Buffer, offset: number, crcBefore: number): boole
   return low !== reader.pos || high !== padField(-low & 7);
 }
 
-/** Searches `bytes`, read at `bytesAt`, for proof of a sync beyond the last good offset `end`. */
+/**
+ * Searches `bytes` for proof that the file was synced beyond `end`, the end of the last good
+ * record. `bytesAt` is the file offset of `bytes`.
+ */
 function findLoss(bytes: Buffer, bytesAt: number, end: number): string | undefined {
   const order = new SaveOrder();
   let before: FoundRecord | undefined;
@@ -88,9 +92,10 @@ function findLoss(bytes: Buffer, bytesAt: number, end: number): string | undefin
 }
 
 /**
- * Infers syncs in logs without marks, such as Go etcd's. Their writers save entries and then at
- * most one hard state, and sync before the next save. So entries, a state and more entries cannot
- * come from a single write. Marked entries carry better evidence of their own.
+ * Infers syncs in a WAL without synced marks (synced-mark.ts), such as Go etcd's. Its writer saves
+ * entries and then at most one hard state, and syncs before the next save. So entries, a hard state
+ * and more entries cannot come from a single write. An entry with a mark is not judged this way,
+ * because the mark is better evidence.
  */
 class SaveOrder {
   #seen: 'nothing' | 'entry' | 'state' = 'nothing';
@@ -112,7 +117,10 @@ type FoundRecord = {
   readonly totalBytes: number;
 };
 
-/** Parses what looks like a record. Only a mark or the CRC chain can prove that it is one. */
+/**
+ * Parses bytes that look like a record. Only a synced mark or the CRC chain can prove that they
+ * really are a record.
+ */
 function recordAt(bytes: Buffer, at: number, bytesAt: number): FoundRecord | undefined {
   const start = at + LENGTH_FIELD_BYTES;
   if (start >= bytes.length) return undefined;

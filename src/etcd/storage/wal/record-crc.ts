@@ -42,11 +42,16 @@ export function recordCrc(bytes: DataView, start: number, end: number, crc: numb
 
 /** Up to this length, reading single bytes is faster than finding a view for them. */
 const viewlessBytesMax = 64;
-/** Most records of a pass lie in the same buffer as the one before. */
+/**
+ * The buffer of the last call. Its view is kept, because the next record usually lies in it too.
+ */
 let viewed: Uint8Array | undefined;
 let view = new DataView<ArrayBufferLike>(new ArrayBuffer(0));
 
-/** `recordCrc` for bytes without a view. `crc` and the result are signed, which V8 need not box. */
+/**
+ * Like `recordCrc`, for a caller that has no DataView. `crc` and the result are signed 32-bit
+ * integers, because V8 need not box such numbers.
+ */
 export function crcOf(bytes: Uint8Array, start: number, end: number, crc: number): number {
   if (end - start > viewlessBytesMax) {
     if (bytes !== viewed) view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);

@@ -40,7 +40,7 @@ export const DATA_TAG = 0x1a;
 /** The bytes before a record's data size: length field, two tagged values and the data tag. */
 const FIXED_BYTES = LENGTH_FIELD_BYTES + 2 + 1 + 5 + 1;
 const FIRST_BUFFER_BYTES = 64 * 1024;
-/** A larger buffer left over from an unusual batch is not kept. */
+/** The encoder gives up a buffer that an unusual batch has grown beyond this size. */
 const KEPT_BUFFER_BYTES = 4 * 1024 * 1024;
 
 /** The upper half of the length field of a record with `pad` bytes of padding. */
@@ -49,8 +49,10 @@ export function padField(pad: number): number {
 }
 
 /**
- * A record's type has no checksum, and one bit turns a hard state into an entry. Its term would
- * then be the type of a configuration change, which always has data.
+ * Decodes an entry, and throws if the data is really a hard state. A record's type has no checksum,
+ * and one flipped bit turns a hard state into an entry. The hard state's term is then read as the
+ * entry's type, so the entry looks like a configuration change without data. A real configuration
+ * change always has data.
  */
 export function entryOfRecord(data: Uint8Array): Entry {
   const entry = decodeEntry(data);
@@ -58,7 +60,10 @@ export function entryOfRecord(data: Uint8Array): Entry {
   return entry;
 }
 
-/** An entry that is taken for a hard state has a vote without a term, or a fourth field. */
+/**
+ * Decodes a hard state, and throws if the data is really an entry. An entry that is read as a hard
+ * state has a vote without a term, or has a fourth field.
+ */
 export function stateOfRecord(data: Uint8Array): HardState {
   const state = decodeHardState(data);
   let isEntry = state.term === 0 && state.vote !== 0n;

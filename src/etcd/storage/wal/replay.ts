@@ -14,7 +14,7 @@ export class WalCorruptError extends Error implements HasExitReason {
   readonly exitReason = 'DamagedData';
   readonly path: string;
   readonly offset: number;
-  /** The last entry that a replay has read before it. */
+  /** The last entry that the replay read before the damage. */
   lastGood: Position | undefined;
 
   constructor(path: string, offset: number, reason: string, options?: ErrorOptions) {
@@ -45,11 +45,13 @@ export type Position = { readonly index: number; readonly term: number };
 export type ReplayResult = {
   readonly metadata: Uint8Array;
   readonly hardState: HardState;
-  /** The entries after the position, each index once. */
+  /** The entries after the position `from`. Each index occurs once. */
   readonly entries: readonly Entry[];
-  /** The valid snapshot records: those up to the last commit index. */
+  /**
+   * The valid snapshot records. A record is valid if its index is at most the last commit index.
+   */
   readonly snapshots: readonly WalSnapshot[];
-  /** Index of the last entry or snapshot record, even if it precedes the position. */
+  /** The index of the last entry or snapshot record, even if that record precedes `from`. */
   readonly lastIndex: number;
   /** Running CRC and file offset after the last good record of the last segment. */
   readonly crc: number;
@@ -63,7 +65,10 @@ export type SegmentEnd = {
   readonly torn: string | undefined;
   /** True if only preallocated zeros follow the last record. */
   readonly isEmptyBehind: boolean;
-  /** The file's size if it ends with our own records, and otherwise 0. */
+  /**
+   * The file's size if etcd-ts wrote its last records (`SegmentReader.endsOwn`) or the mode is
+   * `lossy`. Otherwise 0.
+   */
   readonly filledBytes: number;
 };
 
@@ -74,8 +79,9 @@ export type SegmentEnd = {
 export type ReplayMode = 'markers' | 'read' | 'lossy';
 
 /**
- * Gets the good records of the last segment as they were read. Any of them may exist only in the
- * page cache, which the kernel may drop, so a second read need not find the same bytes.
+ * Receives the good records of the last segment, exactly as the replay has read them. A record may
+ * exist only in the page cache, which the kernel may drop, so a second read might not find the same
+ * bytes.
  */
 export type ChunkSink = {
   /** If false, a chunk is overwritten after `take` has resolved. */
@@ -85,8 +91,8 @@ export type ChunkSink = {
 };
 
 /**
- * The segments needed to read from `index` on: the last one that starts at or before it, and all
- * later ones. Throws if one is missing.
+ * Returns the segments needed to read from `index` on: the last segment that starts at or before
+ * `index`, and all later segments. Throws if a segment is missing.
  */
 export function segmentsFrom(dir: string, segments: readonly Segment[], index: number): Segment[] {
   let first = -1;
@@ -106,7 +112,7 @@ export function segmentsFrom(dir: string, segments: readonly Segment[], index: n
   return needed;
 }
 
-/** Reads the segments in order and changes nothing. Only the last one may end torn. */
+/** Reads the segments in order and changes nothing. Only the last segment may have a torn end. */
 export async function replaySegments(
   disk: Disk,
   dir: string,
@@ -165,7 +171,7 @@ async function readSegment(
       if (step.kind === 'torn' && !isLast) {
         throw new WalCorruptError(path, offset, `${step.reason}, and it is not the last file`);
       }
-      // The previous chunk must be taken before `fill` may overwrite it.
+      // The sink must be done with the previous chunk before `fill` may overwrite that chunk.
       await taking;
       const chunk = reader.consumed();
       taking = chunk.bytes.length > 0 ? sink?.take(chunk) : undefined;
@@ -182,7 +188,7 @@ class Replay {
   readonly #from: Position;
   readonly #entries: Entry[] = [];
   readonly #snapshots: WalSnapshot[] = [];
-  /** The term of the log's entry at the position; undefined if it has no such entry. */
+  /** The term of the entry at `#from.index`; undefined if the WAL has no such entry. */
   #termAtFrom: number | undefined;
   #metadata: Uint8Array | undefined;
   #hardState: HardState = { term: 0, vote: 0n, commit: 0 };
@@ -201,7 +207,7 @@ class Replay {
     return this.#entries.at(-1) ?? this.#from;
   }
 
-  /** Takes the unmarked entries that come next, as `record` would, but much faster. */
+  /** Consumes the next entries that have no synced mark. Does what `record` does, much faster. */
   plainEntries(reader: SegmentReader, path: string): void {
     const last = reader.skipEntriesBelow(this.#from.index);
     if (last !== undefined) {
@@ -252,7 +258,10 @@ class Replay {
     };
   }
 
-  /** An entry replaces the one at its index and all later ones: a new leader overwrote them. */
+  /**
+   * An entry replaces the earlier entry with its index, and all entries after that index, because a
+   * new leader has overwritten them.
+   */
   #entry(entry: Entry, path: string, offset: number): void {
     this.#lastIndex = entry.index;
     if (entry.index <= this.#from.index) {
@@ -282,8 +291,8 @@ class Replay {
 
   /**
    * Drops the entries that a leader's snapshot replaced. A local snapshot matches an entry in the
-   * log. One that does not match replaced the whole log, so the entries read so far were never
-   * committed; keeping them would violate raft's Log Matching property.
+   * log. A snapshot that matches no entry has replaced the whole log, so the entries read so far
+   * were never committed; keeping them would violate raft's Log Matching property.
    */
   #dropReplaced(snapshot: WalSnapshot): void {
     if (this.#termAtFrom === snapshot.term) return;

@@ -7,7 +7,7 @@ import { LENGTH_FIELD_BYTES, padField, RecordType, SECTOR_BYTES } from './record
 import { recordCrc } from './record-crc.ts';
 import { readSyncedMark } from './synced-mark.ts';
 
-/** A tag and a varint of 49 bits. */
+/** The longest field that `#field` reads: a tag and a varint of 49 bits. */
 const FIELD_BYTES_MAX = 8;
 
 /**
@@ -52,7 +52,7 @@ export class SegmentReader {
   #endsOwn = false;
   #isInOwnSave = false;
   readonly #chain = new CrcChainVerifier();
-  /** Buffer position of `#field`. */
+  /** The position in the buffer at which `#field` reads next. */
   #cursor = 0;
 
   constructor(file: DiskFile, fileBytes: number, isLast: boolean, crc: number) {
@@ -73,8 +73,9 @@ export class SegmentReader {
   }
 
   /**
-   * True if the last records come from a writer that marks. A file of a segment's size was then
-   * filled with zeros. Go etcd gives a file that size with blocks that were never written.
+   * True if etcd-ts wrote the last records, as their synced marks show. In that case, a file with a
+   * segment's exact size was filled with zeros. Go etcd's files have that size too, but their
+   * preallocated blocks were never written.
    */
   get endsOwn(): boolean {
     return this.#endsOwn;
@@ -102,8 +103,9 @@ export class SegmentReader {
 
   /**
    * Verifies and skips the entries below `index` without decoding them: most of what a restart
-   * reads is already applied (wal.bench.ts measures this). Stops at any other record, marked or
-   * damaged ones included, and leaves it to `next`. Returns the last index skipped, if any.
+   * reads is already applied (wal.bench.ts measures this). Stops at any other record, and at an
+   * entry that is damaged or has a synced mark, and leaves that record to `next`. Returns the last
+   * index skipped, if any.
    */
   skipEntriesBelow(index: number): number | undefined {
     const run = this.#takeRun(index, undefined);
@@ -121,7 +123,7 @@ export class SegmentReader {
     }
   }
 
-  /** `places` gets the start of each record, and the start and size of its data. */
+  /** For each record, `places` gets the record's start, and the start and size of its data. */
   #takeRun(index: number, places: number[] | undefined): Run {
     let run = this.#runBelow(index, 'together', places);
     if (!this.#chain.holds(this.#buffer, this.#crc)) {
@@ -134,7 +136,10 @@ export class SegmentReader {
     return run;
   }
 
-  /** The CRCs are either checked `each`, or added to `#chain` to be checked `together`. */
+  /**
+   * With `each`, verifies the CRC of each record. With `together`, only adds the records to
+   * `#chain`, which the caller then verifies.
+   */
   #runBelow(index: number, checked: 'each' | 'together', places: number[] | undefined): Run {
     const start = this.#offset - this.#bufferStart;
     const view = this.#view;
@@ -152,7 +157,8 @@ export class SegmentReader {
       const size = this.#field(0x1a);
       const dataAt = this.#cursor;
       if (crc !== crc >>> 0 || size < 0 || dataAt + size !== recordEnd) break;
-      // The entry's type is optional. Any but the usual one needs the check of `entryOfRecord`.
+      // The entry's type field is optional. Any type but EntryNormal needs the check in
+      // `entryOfRecord`.
       if (this.#field(0x08) > 0) break;
       const entryIndex = this.#field(0x10) < 0 ? -1 : this.#field(0x18);
       if (entryIndex < 0 || entryIndex >= index || this.#cursor > recordEnd) break;
@@ -206,7 +212,7 @@ export class SegmentReader {
     if (low === 0 && high === 0) return end;
     const recordBytes = low;
     const pad = -recordBytes & 7;
-    // Going on from a wrong offset would hide the records that follow from `inspectTail`.
+    // Stop here. Continuing from a wrong offset would hide the later records from `inspectTail`.
     if (high !== padField(pad)) return torn('the length and the padding of a record disagree');
     const total = LENGTH_FIELD_BYTES + recordBytes + pad;
     if (total > left) return torn(`a record of ${recordBytes} bytes does not fit into the file`);
@@ -238,7 +244,8 @@ export class SegmentReader {
   }
 
   /**
-   * Tracks `endsOwn`. Our writer marks only the first entry of a save; the rest follow directly.
+   * Tracks `endsOwn`. etcd-ts puts a synced mark only on the first entry of an append, so the
+   * unmarked entries directly after that entry count as ours too.
    */
   #noteMark(type: number, isMarked: boolean): void {
     const isEntry = type === RecordType.entry;
@@ -248,8 +255,9 @@ export class SegmentReader {
   }
 
   /**
-   * A bad record in the last file is torn if its part of some sector is all zeros: preallocated
-   * space that the interrupted write never reached. Any other bad record is corrupt.
+   * A bad record in the last file is torn if, in some sector, all of its bytes are zero. Such zeros
+   * are preallocated space that the interrupted write never reached. Any other bad record is
+   * corrupt.
    */
   #tornOr(reason: string, at: number, bytes: number): ReadStep {
     if (this.#isLast && this.#hasZeroSector(at, bytes)) return torn(reason);

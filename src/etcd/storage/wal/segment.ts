@@ -42,13 +42,13 @@ export async function fillWithZeros(file: DiskFile, from: number, to: number): P
 }
 
 const zerosBytesMax = 4 * 1024 * 1024;
-/** Never written to, so the system gives it no memory. */
+/** This buffer is never written to, so the kernel gives it no physical memory. */
 let sharedZeros: Buffer | undefined;
 
 export type PreparedSegment = {
   readonly file: DiskFile;
   readonly path: string;
-  /** The file's size. It has only zeros. */
+  /** The file's size. The file holds only zeros. */
   readonly filledBytes: number;
 };
 
@@ -61,7 +61,7 @@ export class SegmentPipeline {
   readonly #dir: string;
   readonly #segmentBytes: number;
   readonly #stepBytes: number;
-  /** The file after the last step that was started. */
+  /** Resolves to the next segment's file when the latest step of zeros has been written. */
   #next: Promise<PreparedSegment> | undefined;
   /** Undefined while a step runs, and after one has failed. */
   #filledBytes: number | undefined = 0;
@@ -74,9 +74,9 @@ export class SegmentPipeline {
   }
 
   /**
-   * Starts one step of zeros if the file for `seq` has fewer than `dueBytes`. The log calls this
-   * after each of its writes, so its next write waits behind one step at most. A step is larger
-   * only if the zeros are behind. A failure is reported by `take`.
+   * Starts to write one step of zeros, if the file for segment `seq` has fewer than `dueBytes`. The
+   * WAL calls this after each of its writes, so its next write waits behind one step at most. A
+   * step exceeds `stepBytes` only if more zeros than that are overdue. `take` reports a failure.
    */
   prepare(seq: number, dueBytes: number): void {
     const filled = this.#filledBytes;
@@ -95,10 +95,10 @@ export class SegmentPipeline {
     );
   }
 
-  /** The file has at least `dueBytes` of zeros, or a whole segment of them. */
+  /** Hands over the next segment's file, filled with zeros up to `dueBytes` or the segment size. */
   async take(seq: number, dueBytes: number): Promise<PreparedSegment> {
     const begun = this.#next?.catch((error: unknown) => {
-      // The attempt may have been long ago, and the volume may have room by now.
+      // The failed preallocation may have been long ago, and the volume may have room by now.
       if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return this.#create(seq);
       throw error;
     });
@@ -106,7 +106,7 @@ export class SegmentPipeline {
     return await this.#fill(begun ?? this.#create(seq), dueBytes);
   }
 
-  /** Removes the unused file. What cannot be removed is removed by the next open. */
+  /** Removes the unused file. If that fails, the next `Wal.open` removes the file. */
   async close(): Promise<void> {
     try {
       if (this.#next !== undefined) await this.#discard(await this.#next);

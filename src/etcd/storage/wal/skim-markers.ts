@@ -5,14 +5,18 @@ import { segmentsAmong } from './segment.ts';
 import { SYNCED_MARK_BYTES } from './synced-mark.ts';
 
 const READ_BYTES = 512 * 1024;
-/** A marker holds a position and the members' ids. No read splits a record up to this size. */
+/**
+ * A marker is a snapshot record, which holds an index, a term and the members' ids. A record up to
+ * this size is never split between two reads.
+ */
 const MARKER_BYTES_MAX = 4096;
 const TYPE_TAG = 0x08;
 
 /**
- * Guesses the markers of the newest segments, oldest first, back to one at or before `index`. It
- * follows the records' lengths and verifies nothing, which takes a fifth of the time of a replay.
- * Damage can make it throw, or return markers that a replay rejects.
+ * Guesses the snapshot records of the newest segments, and returns them oldest first. The search
+ * goes back until it finds a snapshot at or before `index`. It follows the records' lengths and
+ * verifies nothing, and so takes a fifth of the time of a replay. On a damaged WAL it may throw, or
+ * return snapshots that a replay rejects.
  */
 export async function skimMarkers(dir: string, index: number, disk: Disk): Promise<Snapshot[]> {
   const buffer = Buffer.allocUnsafeSlow(READ_BYTES);

@@ -1,10 +1,10 @@
 import { crc32c } from '@node-rs/crc32';
 
 /**
- * The mark on the first record of each file and each durable write: the offset up to which the file
- * was durable when that write began. Anything missing before it was lost by the disk, not torn by a
- * crash. The mark precedes the record's own fields and is unknown to walpb.Record, so etcd's
- * readers skip it:
+ * The first record of each file and of each durable write has a synced mark. The mark holds the
+ * offset up to which the file was durable when that write began. Anything missing before that
+ * offset was lost by the disk, not torn by a crash. The mark precedes the record's own fields and
+ * is unknown to walpb.Record, so etcd's readers skip it:
  *
  *     +----+------------+------------+
  *     | 79 | synced, LE | check, LE  |   field 15, eight bytes

@@ -8,11 +8,11 @@ import type { Chunk } from './segment-reader.ts';
 export type OpenedTail = {
   readonly replayed: ReplayResult;
   readonly file: DiskFile;
-  /** Every block up to the size of a segment has been on the disk. */
+  /** True if every block of the file, up to the segment size, has been written to the disk. */
   readonly isFilled: boolean;
 };
 
-/** A sync is started after this much, so that the disk works while the rest is read. */
+/** A sync starts after this many bytes, so that the disk works while the rest is read. */
 const UNSYNCED_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
@@ -23,7 +23,7 @@ const UNSYNCED_BYTES_MAX = 4 * 1024 * 1024;
  * its cache, where a sync would skip them. All of them are therefore written again. This happens in
  * place if every block of the file has been on disk before, since overwriting bytes with themselves
  * is crash-safe. A block whose first write failed may accept later writes and still be empty after
- * a remount, so any other file is atomically replaced with a new one.
+ * a remount, so any other file is atomically replaced with a copy.
  *
  * The usual start writes each chunk back as it is read. If that fails, or the file turns out to
  * need replacing, the log is replayed once more and kept in memory.
@@ -68,7 +68,7 @@ function isWhole({ end }: ReplayResult): boolean {
 function canStay(replayed: ReplayResult, segmentBytes: number): boolean {
   const { filledBytes } = replayed.end;
   const madeBytes = filledBytes === limits.walFormerSegmentBytes ? filledBytes : segmentBytes;
-  // A file of another size has grown by its writes, and the last of them may have failed.
+  // A file of any other size has grown with its writes, and the last write may have failed.
   return filledBytes === madeBytes && isWhole(replayed);
 }
 
@@ -93,7 +93,7 @@ async function maybeRewriteAsRead(
   }
 }
 
-/** Writes chunks back to where they came from. It remembers a failure instead of throwing it. */
+/** Writes chunks back to where they were read. A failure is not thrown; `finish` reports it. */
 class Rewriter implements ChunkSink {
   readonly keeps = false;
   syncing: Promise<void> | undefined;
@@ -170,7 +170,8 @@ function* zerosBetween(from: number, to: number): Generator<Chunk> {
 }
 
 /**
- * Copies the file before its torn end is cut off, as etcd does. A crash in between repeats both.
+ * Keeps a copy of the segment before its torn end is cut off, as etcd does. After a crash between
+ * the two steps, the next start repeats both.
  */
 async function keepCopy(disk: Disk, dir: string, name: string, from: string): Promise<void> {
   await copyFile(disk, from, `${dir}/${name}`);

@@ -18,11 +18,11 @@ import {
 import { openTail } from './tail.ts';
 
 export type WalOptions = {
-  /** A segment that has reached this size is followed by a new one. */
+  /** The WAL rotates to a new segment when the last segment has reached this size. */
   readonly segmentBytes?: number;
-  /** The smallest step in which the next segment is filled. */
+  /** The smallest step in which the next segment is filled with zeros. */
   readonly fillStepBytes?: number;
-  /** While durable writes average this size, the next segment gets no zeros. */
+  /** While durable writes average at least this size, the next segment is not filled with zeros. */
   readonly largeWriteBytes?: number;
   /** Segments kept even when no longer needed; etcd's `--max-wals`. 0 keeps all. */
   readonly segmentsKept?: number;
@@ -83,7 +83,7 @@ export class Wal {
   readonly #segments: Segment[];
   #tail: DiskFile;
   #offset: number;
-  /** Index of the last entry or snapshot written: names the next segment. */
+  /** The index of the last entry or snapshot written. The next segment's name comes from it. */
   #lastIndex: number;
   #hardState: HardState;
   #commitIndex: number;
@@ -91,21 +91,31 @@ export class Wal {
   #syncedOffset: number;
   readonly #isSyncing: boolean;
   /**
-   * A start takes a file with marks and of a segment's exact size for one that was filled with
-   * zeros. So a file that was found unfilled gets no marks.
+   * Whether writes get synced marks (synced-mark.ts). If a file has marks and a segment's exact
+   * size, a start assumes that it was filled with zeros. So a file that the start could not fill
+   * must get no marks.
    */
   #marksSyncs: boolean;
-  /** Writes beyond this offset make the last segment grow. One from before the start is not extended. */
+  /**
+   * Writes beyond this offset make the last segment grow. A segment that existed before the start
+   * counts as filled, so it gets no further zeros.
+   */
   #filledBytes: number;
-  /** True if zeros may follow even a full segment. One from before the start may be longer. */
+  /**
+   * True if the last segment may end in zeros even when it is full, so that `#cut` must truncate
+   * it. That holds at first, because a segment from before the start may be longer than usual.
+   */
   #mayEndInZeros = true;
   readonly #fillStepBytes: number;
   readonly #largeWriteBytes: number;
   /** The average size of the last eight or so durable writes. */
   #writeBytes = 0;
-  /** How much of the last segment was written while that average was large. */
+  /** The bytes that were written to the last segment while `#writeBytes` counted as large. */
   #largeBytes = 0;
-  /** The volume was nearly full during this segment, so the next one must have its room ahead. */
+  /**
+   * True if the volume was nearly full during this segment. The next segment is then filled with
+   * zeros even if writes are large, which reserves its space.
+   */
   #isShortOfRoom = false;
   /** A start needs no entry up to this index. */
   #releasedIndex = 0;
@@ -121,8 +131,8 @@ export class Wal {
   }
 
   /**
-   * Makes a new log with its identity in it. A crash before the last rename leaves no log, only
-   * `<dir>.tmp`, which the next creation removes; after it, a complete one.
+   * Creates a WAL with `metadata` as its identity. A crash before the rename leaves no WAL, only
+   * `<dir>.tmp`, which the next creation removes. A crash after the rename leaves a complete WAL.
    */
   static async create(
     dir: string,
@@ -201,8 +211,9 @@ export class Wal {
 
   /**
    * Returns the newest valid snapshot records (up to the last commit index), oldest first, going
-   * back at least to one at or before `index` if the log has one. It changes nothing, so a member
-   * can use it to choose where to open the log. Only as many trailing segments are read as needed.
+   * back at least to a snapshot at or before `index`, if there is such a snapshot. It changes
+   * nothing, so a member can use it to choose where to open the log. Only as many trailing segments
+   * are read as needed.
    */
   static async readSnapshots(
     dir: string,
@@ -276,12 +287,12 @@ export class Wal {
     return this.#metadata;
   }
 
-  /** The commit index of the last hard state, waiting appends included. */
+  /** The commit index of the last hard state, even if its append has not been written yet. */
   get commitIndex(): number {
     return this.#commitIndex;
   }
 
-  /** Notes, durably, that a snapshot of this index exists: replay may start from it. */
+  /** Durably records that a snapshot of this index exists, so that a replay may start from it. */
   saveSnapshot(snapshot: WalSnapshot): Promise<void> {
     if (snapshot.index > 0 && snapshot.confState === undefined) {
       return Promise.reject(new Error(`wal: snapshot ${snapshot.index} has no conf state`));
@@ -298,7 +309,7 @@ export class Wal {
     return this.#queueRelease(index, this.#segmentsKept);
   }
 
-  /** Makes room on a full volume: removes the segments that only `segmentsKept` has kept. */
+  /** Makes room on a full volume, by removing the obsolete segments that `--max-wals` keeps. */
   releaseUnneeded(): Promise<void> {
     this.#isShortOfRoom = true;
     this.#disk.share?.hurry();
@@ -338,7 +349,7 @@ export class Wal {
   ): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#waiting.length >= limits.walWaitingAppendsMax) {
-      // Without this append the next ones would leave a gap, so the log ends here.
+      // Later appends would leave a gap where this append belongs, so the WAL fails for good.
       return Promise.reject(this.#fail(new Error('too many appends are waiting'), []));
     }
     return new Promise((resolve, reject) => {
@@ -364,23 +375,28 @@ export class Wal {
   }
 
   /**
-   * Zeros spare each sync the file system's journal, but the disk then writes every byte twice.
-   * That pays only for small writes.
+   * Whether it pays to fill a segment with zeros. A sync that only overwrites zeros needs no write
+   * to the file system's journal, but the disk then writes every byte twice. That pays only for
+   * small writes.
    */
   get #hasSmallWrites(): boolean {
     return this.#writeBytes < this.#largeWriteBytes;
   }
 
-  /** The next segment is filled while small writes fill this one from a quarter to three quarters. */
+  /**
+   * How many zeros the next segment should have by now. It is filled while small writes take the
+   * current segment from a quarter to three quarters full.
+   */
   get #dueZeroBytes(): number {
     const smallBytes = this.#offset - (this.#isShortOfRoom ? 0 : this.#largeBytes);
     return Math.ceil(2 * (smallBytes - this.#segmentBytes / 4));
   }
 
   /**
-   * Comes before a write that makes the file grow up to `end`. Small writes get a step of zeros for
-   * those that follow. Such a file never gets the size of a filled one, because a start
-   * must know that its last write may have failed on new blocks (tail.ts).
+   * Prepares for a write that makes the file grow up to `end`. If writes are small, a step of zeros
+   * is added for the writes that follow. A growing file never gets the exact size of a filled
+   * segment. The size tells a start that the last write may have failed on newly allocated blocks
+   * (tail.ts).
    */
   async #extend(file: DiskFile, end: number): Promise<void> {
     const stepEnd = Math.min(end + this.#fillStepBytes, this.#segmentBytes - LENGTH_FIELD_BYTES);
@@ -461,10 +477,11 @@ export class Wal {
   }
 
   /**
-   * Rotates to the next segment. The old one must end with its last record and be synced first,
-   * because only the last file may end torn. The new one is renamed once its header is durable, so
-   * every named segment starts intact. A crash in between leaves a `.tmp` file and the old tail.
-   * Appends wait meanwhile, and each step costs them a turn of the event loop.
+   * Rotates to the next segment. The old segment must first end with its last record and be synced,
+   * because only the last file may have a torn end. The new segment is renamed once its header is
+   * durable, so every `.wal` file starts intact. A crash before the rename leaves a `.tmp` file,
+   * and the old segment is still the last. Appends wait meanwhile, and each step costs them a turn
+   * of the event loop.
    */
   async #cut(): Promise<void> {
     const old = this.#tail;
@@ -488,7 +505,7 @@ export class Wal {
     await this.#disk.rename(path, `${this.#dir}/${segment.name}`);
     await this.#disk.syncDir(this.#dir);
     this.#segments.push(segment);
-    // Its bytes are durable, so a failure to close it changes nothing.
+    // The old segment is durable, so a failure to close it changes nothing.
     this.#releasing = this.#releasing.then(() => old.close()).catch(() => {});
   }
 
@@ -526,14 +543,14 @@ type WalState = {
   readonly segments: readonly Segment[];
   readonly tail: DiskFile;
   readonly isFilled: boolean;
-  /** Everything before it is on the disk. */
+  /** The last segment is durable up to this offset. */
   readonly offset: number;
   readonly lastIndex: number;
   readonly hardState: HardState;
   readonly encoder: RecordEncoder;
 };
 
-/** Everything is durable under the temporary name before the rename makes it the log. */
+/** Builds the WAL under a temporary name, and renames the folder once everything is durable. */
 async function createFolder(
   dir: string,
   segment: Segment,
