@@ -6,12 +6,15 @@ import type { Disk, DiskFile, DiskLock, OpenMode } from './disk.ts';
 import { DiskShare } from './disk-share.ts';
 import { nodeDisk, openFile } from './node-disk.ts';
 
-/** An open folder. `route` leads to it through its descriptor, or else is its path. */
+/**
+ * An open folder. `route` is a path through the folder's descriptor, such as /proc/self/fd/7. Where
+ * the system has no such paths, `route` equals `path`.
+ */
 type Anchor = { readonly path: string; readonly fd: number; readonly route: string };
 
 /**
- * The real disk, tied to the folders that a member has opened. Its open files follow a folder that
- * is moved, but its paths would lead into the one that takes its place. So every call with a path
+ * The real disk, tied to the folders that a member has opened. When a folder is moved, open files
+ * follow it, but paths would lead into whichever folder takes its place. So every call with a path
  * first checks that all folders are in place. Calls on open files cost nothing more.
  *
  * A folder can also be swapped between the check and the call. On Linux the call therefore goes
@@ -20,7 +23,7 @@ type Anchor = { readonly path: string; readonly fd: number; readonly route: stri
 export class AnchoredDisk implements Disk {
   readonly share = new DiskShare(systemClock, () => performance.nodeTiming.idleTime);
   readonly #descriptorsDir: string;
-  /** A folder comes before its parents. */
+  /** Sorted so that a folder comes before its parents, and a search finds the innermost folder. */
   readonly #anchors: Anchor[] = [];
   readonly #calls = new Set<Promise<unknown>>();
   #isClosed = false;
@@ -29,7 +32,7 @@ export class AnchoredDisk implements Disk {
     this.#descriptorsDir = descriptorsDir;
   }
 
-  /** From now on, this path must lead to the folder that it leads to now. */
+  /** Opens the folder. From now on, every call fails if `dir` no longer leads to that folder. */
   async anchor(dir: string): Promise<void> {
     const path = resolve(dir);
     const fd = await this.withPath(path, (route) => promisify(fs.open)(route, 'r'));
@@ -108,7 +111,7 @@ export class AnchoredDisk implements Disk {
     return anchor === undefined ? given : anchor.route + path.slice(anchor.path.length);
   }
 
-  /** An error names the paths that the user knows. */
+  /** Replaces the descriptor paths in an error with the paths that the user knows. */
   #restorePaths(error: NodeJS.ErrnoException): void {
     const links = new RegExp(String.raw`${this.#descriptorsDir}/\d+`, 'g');
     const restored = (text: string): string =>

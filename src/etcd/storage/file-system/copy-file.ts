@@ -3,8 +3,8 @@ import type { Disk } from './disk.ts';
 const STEP_BYTES = 1024 * 1024;
 
 /**
- * Copies a file durably, by reading and writing it. The system's copy may share disk blocks with
- * the original, and after a failed write those hold less than the page cache does.
+ * Copies a file durably, by reading and writing it. A copy made by the kernel may share disk blocks
+ * with the original. After a failed write, those blocks lack data that the page cache still has.
  */
 export async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
   const source = await disk.open(from, 'read');

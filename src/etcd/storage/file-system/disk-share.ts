@@ -1,14 +1,17 @@
 import type { Clock } from '../../../base/clock.ts';
 
 /**
- * A disk counts as slow while this many recent writes of the log have each waited `waitMs` for it.
- * A fast disk under a saturating load often stalls for 20 or 30 ms. Pacing would gain nothing
- * there, and would cost a tenth of the rate.
+ * A disk counts as slow while this many recent WAL writes have each waited `waitMs` for it. A fast
+ * disk under a saturating load often stalls for 20 or 30 ms. Holding other writes back would gain
+ * nothing on such a disk, and would cost a tenth of the throughput.
  */
 const slow = { writes: 3, waitMs: 50, withinMs: 10 * 60_000 };
-/** The volume's guard repeats its call at least once a second while room is short. */
+/**
+ * How long `hurry` lasts. While space is short, volume-guard.ts causes a call at least once a
+ * second.
+ */
 const hurryMs = 2_000;
-/** A log that has written nothing for this long leaves the whole disk to other work. */
+/** When the WAL has written nothing for this long, other work may use the whole disk. */
 const quietMs = 500;
 /** Other work gets a turn at least this often, whatever the log does. */
 const turnMsMax = 250;
@@ -16,7 +19,7 @@ const turnMsMax = 250;
 /**
  * Shares a member's disk between its log and its other writes, such as a checkpoint's. Clients wait
  * for the log, and a disk serves requests in the order of their arrival. So on a slow disk, other
- * work writes in small portions, each of them right after a write of the log:
+ * work writes in small portions, each portion right after a write of the log:
  *
  *   log     ██    ██    ██    ██
  *   other     ▒▒    ▒▒    ▒▒    ▒▒
@@ -25,7 +28,7 @@ const turnMsMax = 250;
  */
 export class DiskShare {
   readonly clock: Clock;
-  /** All that the log has written durably. */
+  /** The total number of bytes that the WAL has written durably. */
   loggedBytes = 0;
   readonly #idleMs: () => number;
   #isLogWriting = false;
@@ -54,7 +57,10 @@ export class DiskShare {
     return isLogBusy && isSlow && nowMs - this.#hurriedAtMs >= hurryMs;
   }
 
-  /** Holds no work back for a while. On a nearly full volume, only a checkpoint frees the log. */
+  /**
+   * Stops holding other work back for a while. A nearly full volume needs its checkpoint quickly,
+   * because only a checkpoint lets WAL segments be removed.
+   */
   hurry(): void {
     this.#hurriedAtMs = this.clock.monotonicMs();
   }
@@ -64,7 +70,7 @@ export class DiskShare {
     this.#idleAtBeginMs = this.#idleMs();
   }
 
-  /** Call it after a write that has failed too. */
+  /** Must be called after a failed write too. */
   logWriteEnded(bytes: number): void {
     this.#isLogWriting = false;
     this.loggedBytes += bytes;
@@ -76,7 +82,10 @@ export class DiskShare {
     this.#giveTurn();
   }
 
-  /** For work that somebody waits for: it may also use the gaps between the log's writes. */
+  /**
+   * Waits only if a WAL write is running on a slow disk. Work that somebody waits for calls this
+   * instead of `nextTurn`, and so also uses the idle time between WAL writes.
+   */
   async gap(): Promise<void> {
     if (this.#isLogWriting && this.isContended) await this.nextTurn();
   }

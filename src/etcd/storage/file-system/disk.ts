@@ -9,7 +9,7 @@ import type { DiskShare } from './disk-share.ts';
  * it immediately. Creating, renaming or removing a name is durable only after `syncDir`.
  */
 export interface Disk {
-  /** A running member's disk has it. Large writes then leave room for the log. */
+  /** Only a running member's disk has a share. Large writes use it to let WAL writes go first. */
   readonly share?: DiskShare;
   /** Names in a folder, sorted. A folder that does not exist is an error. */
   list(dir: string): Promise<readonly string[]>;
@@ -32,7 +32,10 @@ export interface Disk {
   withPath?<T>(path: string, use: (path: string) => T | Promise<T>): Promise<T>;
 }
 
-/** For a call that cannot go through `Disk`. `use` gets the path that the disk itself would use. */
+/**
+ * Runs a file operation that `Disk` does not offer. `use` gets the path that the disk itself would
+ * use (anchored-disk.ts).
+ */
 export async function withPath<T>(
   disk: Disk,
   path: string,
@@ -61,7 +64,7 @@ export interface DiskFile {
   close(): Promise<void>;
 }
 
-/** Tells a file from its copies. It outlasts a rename and a remount. */
+/** Distinguishes a file from its copies. The identity survives a rename and a remount. */
 export type FileIdentity = { readonly ino: bigint; readonly birthtimeNs: bigint };
 
 export interface DiskLock {

@@ -6,7 +6,8 @@ const SQLITE_BUSY = 5;
 
 /**
  * Whether another process has locked the file for writing. A running Go etcd holds a flock on its
- * database and record locks on its log; Node has no API for either. A shared lock is a reader's.
+ * database and record locks on its log; Node has no API for either. A shared lock belongs to a
+ * reader, and does not count.
  *
  * Record locks, even from other containers, are detected by opening the file read-only with SQLite,
  * which takes a shared lock before it notices that the file is not its own. Flocks are looked up in

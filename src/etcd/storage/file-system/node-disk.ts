@@ -12,7 +12,8 @@ import {
 
 const flags: Record<OpenMode, string> = { read: 'r', write: 'r+', create: 'w+' };
 /**
- * O_DSYNC is missing on Windows. On macOS it stops at the drive's cache, unlike libuv's fdatasync.
+ * O_DSYNC is used only on Linux. Windows lacks it, and on macOS it does not flush the drive's
+ * cache, as libuv's fdatasync does.
  */
 const hasDurableWrites = process.platform === 'linux';
 
@@ -47,7 +48,7 @@ export const nodeDisk: Disk = {
   lock: lockFile,
 };
 
-/** Later errors call the file `shownPath`. */
+/** Opens the file. Errors of later calls on the file name it as `shownPath`. */
 export async function openFile(path: string, mode: OpenMode, shownPath: string): Promise<DiskFile> {
   const fd = await openDescriptor(path, flags[mode]);
   if (mode === 'read' || !hasDurableWrites) return new NodeDiskFile(fd, undefined, shownPath);
@@ -212,7 +213,7 @@ async function lockFile(path: string): Promise<DiskLock> {
   return { release: async () => holder.close() };
 }
 
-/** SQLite does not say why a file cannot be opened; the system does. */
+/** SQLite does not say why it cannot open a file, so a plain open is tried to get the reason. */
 async function openLockFile(path: string): Promise<DatabaseSync> {
   try {
     return new DatabaseSync(path, { timeout: 0 });

@@ -7,10 +7,10 @@ import { cFunction, signatures } from '../../../base/system/c-library.ts';
 
 export type FileRange = { readonly position: number; readonly bytes: number };
 
-/** The thread takes about 9 MB, which it gives back when it has had no work for this long. */
+/** The thread takes about 9 MB, so it ends when it has had no work for this long. */
 const idleMsMax = 60_000;
 
-/** It starts all writes and then waits for them, so that the disk can work on them together. */
+/** The thread starts all writes before it waits for any, so the disk can work on them together. */
 const program = `
   const { parentPort, workerData } = require('node:worker_threads');
   process.emitWarning = () => {};
@@ -37,16 +37,17 @@ export function canWriteBack(): boolean {
 }
 
 /**
- * Resolves when the disk has taken the ranges. That makes nothing durable, and it never rejects: a
- * sync of the file must follow. The kernel reports a failed write once to each open of a file, so
- * that sync must not use `fd`, which has had its report.
+ * Resolves when the disk has accepted the ranges, and never rejects. The ranges are not durable
+ * yet, so a sync of the file must follow. That sync must not use `fd`: the kernel reports a failed
+ * write only once to each open of a file, and this call may have consumed the report for `fd`.
  */
 export function writeBack(fd: number, ranges: readonly FileRange[]): Promise<void> {
   return new Promise((resolve) => {
     try {
       thread ??= startThread();
     } catch {
-      // A limit on threads, for example. The sync then writes everything at once.
+      // The thread cannot start, for example because of a limit on threads. The caller's sync then
+      // writes everything at once.
       hasThreadFailed = true;
       resolve();
       return;

@@ -1,7 +1,8 @@
 /**
- * Private folders below TMPDIR for plain copies of a cluster's data. A killed process cannot remove
- * its folder, so each holds a lock that the kernel releases, and the next process removes the
- * unlocked ones. A process id would not do: containers share volumes, but not ids.
+ * Private folders below TMPDIR for unencrypted copies of a cluster's data. A killed process cannot
+ * remove its folder. So each process holds a lock in its folder, which the kernel releases, and the
+ * next process removes the folders that are not locked. A process id would not do, because
+ * containers share volumes but not process ids.
  */
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +13,10 @@ export type ScratchFolder = { readonly path: string; remove(): Promise<void> };
 
 const prefix = 'etcd-ts-scratch-';
 const lockName = 'lock';
-/** It is made after the lock is taken, so a folder that is being set up never looks abandoned. */
+/**
+ * This subfolder is made only after the lock is taken. So a scratch folder that is still being set
+ * up never looks abandoned.
+ */
 const filesName = 'files';
 
 /** The folder is also removed when the process exits. */
@@ -37,7 +41,7 @@ export async function makeScratchFolder(parent = tmpdir()): Promise<ScratchFolde
 /** Removes what this user's killed processes have left. Never rejects. */
 export async function removeAbandonedScratch(parent = tmpdir()): Promise<void> {
   for (const name of await nodeDisk.list(parent).catch(() => [])) {
-    // A folder that is in use refuses its lock.
+    // If a folder is in use, taking its lock fails, and the folder stays.
     if (name.startsWith(prefix)) await removeUnlocked(join(parent, name)).catch(() => {});
   }
 }
@@ -54,12 +58,12 @@ async function removeUnlocked(root: string): Promise<void> {
   }
 }
 
-/** The lock goes last, so that the next process finishes a removal that was killed. */
+/** Removes the lock file last, so that after a crash the next process finishes the removal. */
 function removeFolder(root: string): void {
   rmSync(join(root, filesName), { recursive: true, force: true });
   try {
     rmSync(root, { recursive: true, force: true });
   } catch {
-    // NFS keeps the open lock file under another name. It holds no data.
+    // NFS keeps the open lock file under another name. That file holds no data, so it may stay.
   }
 }

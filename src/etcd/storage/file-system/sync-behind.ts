@@ -1,12 +1,13 @@
 import type { DiskFile } from './disk.ts';
 import type { DiskShare } from './disk-share.ts';
 
-/** What a slow disk gets between two writes of the log: 40 ms at 25 MB a second. */
+/** How much is written to a slow disk between two WAL writes. That takes 40 ms at 25 MB/s. */
 const portionBytes = 1024 * 1024;
 
 /**
- * Writes a large file in batches, and syncs one while the next is being written. A single sync at
- * the end would stall the log of a member on the same disk. Nothing is promised to be durable.
+ * Writes a large file in batches, and syncs each batch while the next is being written. A single
+ * sync at the end would stall the WAL of a member on the same disk. This class does not guarantee
+ * durability, so the caller must still sync the file.
  */
 export class SyncBehind {
   readonly #file: DiskFile;
@@ -24,12 +25,15 @@ export class SyncBehind {
     return this.#isWriting;
   }
 
-  /** Resolves when the last batch's bytes may change. Rejects if an earlier write or sync failed. */
+  /**
+   * Resolves when the caller may reuse the last batch's buffer. Rejects if an earlier write or sync
+   * failed.
+   */
   ready(): Promise<void> {
     return this.#writing;
   }
 
-  /** Call it after `ready`. */
+  /** Starts to write a batch. The caller must await `ready` first. */
   start(bytes: Uint8Array, position: number, isSynced: boolean): void {
     this.#isWriting = true;
     this.#writing = this.#write(bytes, position, isSynced).finally(() => (this.#isWriting = false));
@@ -43,7 +47,7 @@ export class SyncBehind {
     await this.#syncing;
   }
 
-  /** The file may be closed after this. */
+  /** Waits for the running write and sync, and never rejects. The file may then be closed. */
   async settled(): Promise<void> {
     await this.#writing.catch(() => {});
     await this.#syncing.catch(() => {});

@@ -18,7 +18,10 @@ export async function volumeSpace(dir: string): Promise<VolumeSpace> {
   return spaceFor(await statfs(dir), isHostRoot);
 }
 
-/** Root can also use ext4's reserved blocks. Elsewhere, `bfree` may count unusable ones. */
+/**
+ * Root can also use ext4's reserved blocks, which `bfree` includes. On other file systems, `bfree`
+ * may include blocks that even root cannot use.
+ */
 export function spaceFor(
   stats: BlockSizes & Pick<StatsFs, 'type' | 'blocks' | 'bfree' | 'bavail'>,
   isRoot: boolean,
@@ -31,7 +34,10 @@ export function spaceFor(
 
 type BlockSizes = { readonly bsize: number; readonly frsize?: number };
 
-/** Blocks count in `frsize`, which older Node.js lacks. On virtiofs, `bsize` is far larger. */
+/**
+ * The unit of the block counts is `frsize`. Older Node.js lacks it, so `bsize` is the fallback,
+ * although `bsize` is far larger on virtiofs.
+ */
 export function blockBytes({ bsize, frsize }: BlockSizes): number {
   return frsize || bsize;
 }
