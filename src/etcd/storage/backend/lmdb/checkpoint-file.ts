@@ -41,7 +41,10 @@ export type Checkpoint = {
   readonly hasChecksums?: boolean;
   /** lmdb's two meta pages; undefined before the first checkpoint. */
   readonly metaPages: Uint8Array | undefined;
-  /** `encodeIdentities` of the files that it was written to and for. A copy has others. */
+  /**
+   * The identities (`encodeIdentities`) of the checkpoint file and the lmdb file when the
+   * checkpoint was written. Copies of the files have other identities.
+   */
   readonly files?: Uint8Array | undefined;
 };
 
@@ -93,7 +96,7 @@ export function decodeCheckpoint(input: Uint8Array): Checkpoint {
   };
 }
 
-/** undefined when there is no such file; throws when it is damaged. */
+/** Returns undefined if there is no such file. Throws if the file is damaged. */
 export async function readCheckpoint(disk: Disk, path: string): Promise<Checkpoint | undefined> {
   if (!(await disk.exists(path))) return undefined;
   let bytes: Uint8Array | undefined;
@@ -101,7 +104,7 @@ export async function readCheckpoint(disk: Disk, path: string): Promise<Checkpoi
     bytes = await readWholeFile(disk, path);
     return decodeCheckpoint(bytes);
   } catch (cause) {
-    // Only bytes that were read can show damage. An I/O error may pass.
+    // Only bytes that were read can prove damage. An I/O error may be temporary.
     throw exitError(bytes ? 'DamagedData' : 'Other', `cannot read ${path}`, { cause });
   }
 }
@@ -121,7 +124,7 @@ export async function writeCheckpoint(
   });
 }
 
-/** How many pages the newer of lmdb's two meta pages counts. */
+/** The number of pages in the file, according to the newer of lmdb's two meta pages. */
 export function pageCountOf(metaPages: Uint8Array): number {
   const bytes = Buffer.from(metaPages.buffer, metaPages.byteOffset, metaPages.length);
   const second = bytes.length / 2;

@@ -91,7 +91,7 @@ export class FileTables {
     return root;
   }
 
-  /** Throws unless `page` can be the page with this number, so far above the leaves. */
+  /** Throws unless `page` is valid as page `number` at this `height`. Leaves have height 0. */
   check(page: Buffer, number: number, height: number): void {
     const problem = nodePageProblem(page, number);
     if (problem !== undefined) throw damaged(`page ${number}: ${problem}`);
@@ -109,7 +109,10 @@ export class FileTables {
   }
 }
 
-/** A page on the path from the root to the current entry. `count` ends at the cursor's bound. */
+/**
+ * A page on the path from the root to the current entry. In a leaf, `count` leaves out the nodes at
+ * and after the cursor's upper bound.
+ */
 type Level = { readonly page: Buffer; count: number; next: number };
 
 const aheadPagesMax = 16;
@@ -124,7 +127,10 @@ export class FileCursor implements Cursor {
   #key: Uint8Array | undefined;
   /** The leaf first, the root last. */
   readonly #path: readonly Level[];
-  /** The pages from `#aheadStart` up to `#aheadEnd`. Those of this commit never change. */
+  /**
+   * The pages that were read ahead, from `#aheadStart` up to `#aheadEnd`. They cannot go stale,
+   * because the pages of a pinned commit never change.
+   */
   readonly #ahead = Buffer.allocUnsafe(aheadPagesMax * pageBytes);
   #aheadStart = 0;
   #aheadEnd = 0;
@@ -143,7 +149,7 @@ export class FileCursor implements Cursor {
     if (bounds !== undefined) this.#seek(bounds.from);
   }
 
-  /** Copied on demand: a snapshot's plan needs none. */
+  /** The key is copied only on demand, because planning a snapshot needs no keys. */
   get key(): Uint8Array {
     const { page } = this.#path[0] as Level;
     const node = this.#node;
@@ -164,7 +170,10 @@ export class FileCursor implements Cursor {
     return true;
   }
 
-  /** Makes `next` begin with the entry before the bounds. False if that is in another leaf. */
+  /**
+   * Makes `next` begin with the last entry before the lower bound. Returns false if the current
+   * leaf has no such entry.
+   */
   stepBack(): boolean {
     const leaf = this.#path[0];
     if (leaf === undefined || leaf.next === 0) return false;
@@ -231,7 +240,10 @@ export class FileCursor implements Cursor {
     level.next = 0;
   }
 
-  /** Reads further ahead the longer the pages are consecutive, as appended leaves mostly are. */
+  /**
+   * Reads a page. The read-ahead grows while the requested pages are consecutive, as appended
+   * leaves mostly are.
+   */
   #readPage(page: Buffer, number: number): void {
     if (number < this.#aheadStart || number >= this.#aheadEnd) {
       const wanted = number === this.#aheadEnd ? 2 * (number - this.#aheadStart) : 1;

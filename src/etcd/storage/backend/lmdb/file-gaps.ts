@@ -4,7 +4,7 @@ import { type PageWrite, writePages, writePagesSync } from './page-writes.ts';
 import { pageBytes } from './prepare-file.ts';
 
 const readFile = promisify(read);
-/** Never written to, so the system gives it no memory. */
+/** This buffer is never written to, so the kernel gives it no physical memory. */
 const zeros = Buffer.alloc(256 * pageBytes);
 const emptyPage = zeros.subarray(0, pageBytes);
 /** Pages per read; they usually come from the page cache. */
@@ -23,7 +23,7 @@ export class FileGaps {
   readonly #fd: number;
   /** Pages below this number were written at least once. */
   #wholePages: number;
-  /** The buffer for `#readSome`. A new one for every checkpoint would start full collections. */
+  /** The buffer for `#readSome`. Allocating it for each checkpoint would cause full GCs. */
   #pages: WeakRef<Buffer> | undefined;
 
   constructor(fd: number, wholePages: number) {
@@ -37,8 +37,9 @@ export class FileGaps {
   }
 
   /**
-   * Writes zeros into the next gaps. No commit may run meanwhile. `writes` counts synchronous
-   * transactions, which cannot be held back; if one ran, the pages are read again.
+   * Writes zeros into the next gaps. No commit may run meanwhile. Synchronous transactions cannot
+   * be held back, so `writes` counts them. If such a transaction ran during the read, the pages are
+   * read again.
    */
   async fillSome(writes: () => number): Promise<void> {
     const before = writes();
@@ -79,11 +80,14 @@ export class FileGaps {
     return gaps;
   }
 
-  /** Counts the next pages as whole, and adds the writes that make them so: one for each run. */
+  /**
+   * Advances `#wholePages` past `pages`, and adds to `gaps` one write of zeros for each run of
+   * empty pages.
+   */
   #takeGaps(pages: Buffer, gaps: PageWrite[] = []): PageWrite[] {
     for (let at = 0; at < pages.length; at += pageBytes) {
       const position = this.#wholePages++ * pageBytes;
-      // Rewriting an all-zero page of a large value changes nothing.
+      // An empty page may also be part of a large value. Writing zeros over it is harmless.
       if (!isEmpty(pages, at)) continue;
       const last = gaps.at(-1);
       const runBytes = last?.bytes.length ?? 0;

@@ -9,13 +9,16 @@ import { cFunction } from '../../../../base/system/c-library.ts';
 import { readIfThere } from '../../../../base/system/read-if-there.ts';
 
 export type Mapping = { readonly address: bigint; readonly bytes: number };
-/** As in /proc/self/maps. */
+/** A mapping's permissions, as /proc/self/maps shows them. */
 type Permissions = 'r--s' | 'rw-s';
 
 /** Returns how many bytes it read. */
 export type Read = (target: Uint8Array, at: number, length: number, position: number) => number;
 
-/** The files that this process maps as lmdb does its data: shared, read-only, from their start. */
+/**
+ * The mappings of this process that look like lmdb's mapping of its data file: shared, read-only,
+ * and from offset 0.
+ */
 export function readOnlyMappings(): (Mapping & { readonly path: string })[] {
   return mappings('r--s');
 }

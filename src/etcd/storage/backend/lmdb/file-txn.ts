@@ -21,10 +21,13 @@ import {
 } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
 
-/** A checked page. It equals the file's for as long as the pin of its `reader` is open. */
+/**
+ * A cached page that has passed its checks. It matches the file while the pin of its `reader` is
+ * open.
+ */
 type Kept = { readonly page: HistoryPage; number: number; reader: FileTxn | undefined };
 
-/** The pages of this thread's lookups, 4 MiB. The one that was read first goes first. */
+/** The size of this thread's page cache, 4 MiB. The page that was read first is evicted first. */
 const keptMax = 1_024;
 const kept: Kept[] = [];
 const keptByNumber = new Map<number, Kept>();
@@ -36,9 +39,9 @@ const scratchPlace = new ValueRef();
 let scratchFound = Buffer.alloc(0);
 
 /**
- * Reads what a list needs from one commit of lmdb's file, without the binding, so any thread can.
- * The instances of a thread share their kept pages: once a pin has closed, close its instance
- * before reading any commit that was made since.
+ * Reads what a Range request needs from one commit of lmdb's file. It does not use the binding, so
+ * it works on any thread. The instances on a thread share one page cache. So once a pin has closed,
+ * the caller must close that pin's instance before it reads any commit made since.
  */
 export class FileTxn implements PinnedRead {
   readonly #fd: number;
@@ -65,7 +68,10 @@ export class FileTxn implements PinnedRead {
     this.#history = this.#tables.rootOf('history');
   }
 
-  /** Begins a slice, and spends its budget if a slow disk draws it out. */
+  /**
+   * Begins a slice of a read. If a slow disk makes the slice take too long, its budget is set to
+   * zero, which ends the slice.
+   */
   beginTimedSlice(budget: Budget): void {
     this.#budget = budget;
     this.#lateMs = systemClock.monotonicMs() + limits.threads.sliceMs;
@@ -106,7 +112,7 @@ export class FileTxn implements PinnedRead {
     }
   }
 
-  /** Its search stays in one leaf, so a damaged record in the leaf before cannot mislead it. */
+  /** The search stays in one leaf, so a damaged record in the previous leaf cannot mislead it. */
   neighbour(bucket: Bucket, key: Uint8Array, side: Side): Entry | undefined {
     const bounds = { from: key, to: undefined };
     const cursor = new FileCursor(this.#tables, this.#tables.rootOf(bucket), bounds);

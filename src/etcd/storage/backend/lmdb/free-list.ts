@@ -39,26 +39,35 @@ import { pageBytes, readMetaPages } from './prepare-file.ts';
 /** The binding's `maxFreeSpaceToLoad`. A run takes up to three slots in its memory. */
 export const loadedSlotsMax = 1_000;
 const slotBytes = 8;
-/** A record of so many slots and their count fits one page. */
+/** A record with this many slots, and the count in front of them, fits into one page. */
 const recordSlots = (pageBytes - headerBytes) / slotBytes - 1;
-/** How many of the longest runs a transaction finds first. They leave room for others. */
+/**
+ * How many of the longest runs a sort puts first. They are few enough to leave room for other runs
+ * within `loadedSlotsMax`.
+ */
 const longRuns = loadedSlotsMax / 8;
 /** From this many pages on, runs count as equally long. */
 const longPagesMax = 1_024;
-/** After a sort that did not stop the growth, the next waits for so many times as much of it. */
+/**
+ * If a sort did not stop the file's growth, the next sort waits for this many times more growth.
+ */
 const uselessSortFactor = 32;
-/** A value of this size rarely fits a run that happens to be among the newest records. */
+/** A value of this size rarely fits into a run that happens to be in the newest records. */
 const largeValueBytes = 16 * pageBytes;
-/** For so many transactions after a sort, newer records are unlikely to hide the long runs. */
+/** For this many transactions after a sort, newer records are unlikely to hide the long runs. */
 const sortedTransactions = 4;
 
-/** Two words for each slot, the low one first. The high one is only a sign, up to 8 TiB. */
+/**
+ * Each slot is two 32-bit words, the low word first. In a file of up to 8 TiB, the high word holds
+ * only the sign.
+ */
 type Slots = Int32Array;
 type FreeRecord = { readonly transaction: number; readonly bytes: number; read(): Slots };
 
 /**
- * Sorts a file's free list when lmdb may see too little of it: after the file has grown, and before
- * a large value, for which it would grow although a long run is free.
+ * Sorts a file's free list when lmdb may load too little of the list. That is after the file has
+ * grown, and before a large value is written, for which lmdb would grow the file although a long
+ * run is free.
  */
 export class FreeListSorter {
   readonly #fd: number;
@@ -69,7 +78,7 @@ export class FreeListSorter {
   /** The transactions since that attempt, and the bytes of their large values. */
   #transactions = 0;
   #largeBytes = 0;
-  /** True if that attempt has sorted, and every transaction since has made the file grow. */
+  /** True if the last attempt did sort, and yet every transaction since has made the file grow. */
   #isInVain = false;
 
   constructor(fd: number, oldestReader: () => number) {
@@ -78,8 +87,9 @@ export class FreeListSorter {
   }
 
   /**
-   * Call it before each transaction, with the last commit's size and, if they are known, the
-   * transaction's changes. Returns the writes that sort, which must precede the transaction.
+   * Must be called before each transaction, with the last commit's size and, if they are known, the
+   * transaction's changes. Returns the page writes that sort the free list. The caller must finish
+   * them before the transaction begins.
    */
   sortIfDue(sizeBytes: number, changes: Changes | undefined): PageWrite[] {
     const hasGrown = sizeBytes > this.#sizeBytes;
@@ -94,7 +104,8 @@ export class FreeListSorter {
     const { freeList, lastPage } = newestMeta(metaPages);
     const listBytes = (freeList.leafPages + freeList.overflowPages) * pageBytes;
     if (listBytes <= loadedSlotsMax * slotBytes) return [];
-    // A sort reads the list and a byte for each page. Its cost stays in proportion to the growth.
+    // A sort reads the free list and takes a byte for each page of the file. It waits for as many
+    // bytes of growth, so that its cost stays in proportion to the growth.
     const workBytes = (listBytes + lastPage) * (this.#isInVain ? uselessSortFactor : 1);
     const growthBytes = hasGrown ? sizeBytes - this.#sortedBytes : this.#largeBytes;
     if (growthBytes < workBytes) return [];
@@ -132,7 +143,8 @@ function sortFreeList(fd: number, metaPages: Buffer, oldestReader: number): Page
   const reusableBytes = reusable.reduce((sum, { bytes }) => sum + bytes, 0);
   if (reusableBytes <= loadedSlotsMax * slotBytes) return [];
   const waiting = new Map(records.slice(reusable.length).map((it) => [it.transaction, it.read()]));
-  // The checkpoint may have the old tree's pages, so they count as freed by the last commit.
+  // The checkpoint may still need the pages of the old free list, so they count as freed by the
+  // last commit.
   const lastFreed = waiting.get(meta.transaction) ?? [];
   waiting.set(meta.transaction, Int32Array.from([...lastFreed, ...ownSlots]));
   const sorted = longestFirst(pagesIn(reusable, meta.lastPage));
@@ -163,9 +175,9 @@ export function freePagesOf(fd: number, meta: Meta): Uint8Array {
 }
 
 /**
- * One byte for each page of the commit `to`: 1 if a transaction after `from` may have written it.
- * Those are the pages that have left the free list, and the file's new end. A reader must have held
- * `from` or an older commit all the time, so that no page was freed and used again.
+ * Returns one byte for each page of the commit `to`: 1 if a transaction after `from` may have
+ * written the page. Such pages have left the free list, or lie in the file's new end. A reader must
+ * have pinned `from` or an older commit all the time, so that no page was freed and used again.
  */
 export function pagesWrittenBetween(fd: number, from: Meta, to: Meta): Uint8Array {
   const isWritten = new Uint8Array(to.lastPage + 1).fill(1, from.lastPage + 1);
@@ -182,7 +194,7 @@ export function pagesWrittenBetween(fd: number, from: Meta, to: Meta): Uint8Arra
   return isWritten;
 }
 
-/** The records, oldest first, and the pages that the tree itself takes. */
+/** Returns the free list's records, oldest first, and the pages that its own tree occupies. */
 function readFreeList(fd: number, meta: Meta): { records: FreeRecord[]; ownSlots: number[] } {
   const file = new FileTables(meta, (...where) => readSync(fd, ...where));
   const records: FreeRecord[] = [];
@@ -238,7 +250,10 @@ function pagesIn(records: readonly FreeRecord[], lastPage: number): Uint8Array {
   return isFree;
 }
 
-/** From the file's end backwards, which is the order that the binding merges fastest. */
+/**
+ * Visits the runs of free pages from the file's end backwards. The binding merges them fastest in
+ * that order.
+ */
 function eachRun(isFree: Uint8Array, visit: (page: number, length: number) => void): void {
   for (let page = isFree.length - 1, length = 0; page > 0; page--) {
     if (isFree[page] === 1) length += 1;
@@ -249,7 +264,10 @@ function eachRun(isFree: Uint8Array, visit: (page: number, length: number) => vo
   }
 }
 
-/** All runs: the longest, and then the others, which are a fair sample wherever lmdb stops. */
+/**
+ * Returns all runs, the longest first. The other runs follow regardless of their length, so lmdb
+ * gets a fair sample of them wherever it stops loading.
+ */
 function longestFirst(isFree: Uint8Array): Slots {
   const counts = new Uint32Array(longPagesMax + 1);
   let slotCount = 0;
@@ -286,13 +304,16 @@ function longestFirst(isFree: Uint8Array): Slots {
   return slots;
 }
 
-/** Each record takes a key below the oldest reader, so a young store has fewer and longer ones. */
+/**
+ * Splits the slots into at most `countMax` records. Each record needs a transaction id below the
+ * oldest reader's as its key, so a store with few transactions gets fewer and longer records.
+ */
 function inRecords(slots: Slots, countMax: number): Slots[] {
   const wordsMax = 2 * Math.max(recordSlots, Math.ceil(slots.length / 2 / countMax) + 1);
   const records: Slots[] = [];
   for (let at = 0; at < slots.length; ) {
     let end = Math.min(at + wordsMax, slots.length);
-    // A length stays with its page.
+    // A run's length and its first page must stay in the same record.
     if ((slots[end - 2] as number) < 0) end -= 2;
     records.push(slots.subarray(at, end));
     at = end;
@@ -300,7 +321,10 @@ function inRecords(slots: Slots, countMax: number): Slots[] {
   return records;
 }
 
-/** Shortens the run that fits best. Two pages stay, so that it takes as many slots as before. */
+/**
+ * Takes `count` pages from the end of the run that fits best, and returns the first of them. The
+ * run keeps at least two pages, so that it needs as many slots as before.
+ */
 function takePages(slots: Slots, count: number): number | undefined {
   let [bestAt, bestLength] = [-1, Number.POSITIVE_INFINITY];
   for (let at = 0; at < slots.length; at += 2) {

@@ -2,23 +2,28 @@ import { uint32At } from '../../../../base/bytes.ts';
 import { headerBytes, isLeaf, keyCountOf, nodeHeadBytes } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
 
-/** A key of the history is three words: its revision's high and low half, and its sub revision. */
+/**
+ * A key of the history table is three 32-bit words: the high and the low half of the main revision,
+ * and the sub revision.
+ */
 const keyBytes = 12;
-/** A search tries its guess and that one's neighbour before it bisects. */
+/** A search tries the guessed element and its neighbour before it bisects. */
 const guessesMax = 2;
 
-/** A page of the history, which a list searches for each of its keys. */
+/**
+ * A page of the history table. A Range request searches that table for each key that it returns.
+ */
 export class HistoryPage {
   readonly bytes = Buffer.alloc(pageBytes);
   readonly #view = new DataView(this.bytes.buffer, this.bytes.byteOffset, pageBytes);
-  /** The elements that have keys. */
+  /** The first and the last element that have a key. */
   #first = 0;
   #last = 0;
-  /** The first key's revision, and the mean step to each next one. */
+  /** The first key's revision, and the mean difference between the revisions of adjacent keys. */
   #revision = 0;
   #step = 0;
 
-  /** Call it when `bytes` holds another checked page. */
+  /** Must be called after another page has been read into `bytes` and checked. */
   loaded(): void {
     this.#first = isLeaf(this.bytes) ? 0 : 1;
     this.#last = keyCountOf(this.bytes) - 1;
@@ -34,7 +39,10 @@ export class HistoryPage {
     return this.#compare(element, uint32At(key, 0), uint32At(key, 4), uint32At(key, 8)) === 0;
   }
 
-  /** As in lmdb-page.ts. Revisions are spread about evenly, so a guess saves cache misses. */
+  /**
+   * Like `lastNotAbove` in lmdb-page.ts, but begins with a guess. Revisions are spread about
+   * evenly, so the guess saves CPU cache misses.
+   */
   lastNotAbove(key: Uint8Array): number {
     const upper = uint32At(key, 0);
     const lower = uint32At(key, 4);

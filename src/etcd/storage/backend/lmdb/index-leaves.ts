@@ -27,11 +27,17 @@ import {
 } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
 
-/** A page on the path to the last key. `element` is the child that the next level holds. */
+/**
+ * A page on the path to the key that was followed last. `element` is the child that the next level
+ * holds.
+ */
 type Level = { readonly page: Buffer; element: number; bounds: KeyBounds };
 
 const noBounds: KeyBounds = { from: undefined, to: undefined };
-/** By depth. All keys of a commit are followed within one synchronous call. */
+/**
+ * One buffer for each depth. All instances can share the buffers, because all keys of a commit are
+ * followed within one synchronous call.
+ */
 const scratchPages: Buffer[] = [];
 
 /**
@@ -56,7 +62,7 @@ export class IndexLeaves implements IndexPlaces {
     return { finding, hole };
   }
 
-  /** Returns what is wrong with the last page of the path. */
+  /** Descends to the key's leaf. Stops at a damaged page, and returns what is wrong with it. */
   #follow(key: Uint8Array): string | undefined {
     const path = this.#path;
     const root = this.#tables.rootOf('index');
@@ -92,7 +98,7 @@ export class IndexLeaves implements IndexPlaces {
 function mismatchAt(leaf: Buffer, element: number): string | undefined {
   if (element < 0 || element >= keyCountOf(leaf)) return undefined;
   const node = nodeAt(leaf, element);
-  // Only a very long key pushes its record out of the leaf.
+  // Only a very long key has its value on overflow pages. Such a record is not checked here.
   if (nodeFlagsAt(leaf, node) === nodeFlag.bigData) return undefined;
   const start = valueStartAt(leaf, node);
   const keyCrc = keyCrcOf(leaf, node + nodeHeadBytes, start);

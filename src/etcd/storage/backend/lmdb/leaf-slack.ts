@@ -1,6 +1,7 @@
 /**
- * Estimates a store's slack: the leaves that a defragmentation would save by filling the others.
- * lmdb merges a leaf only when it is three quarters empty, and does not count the bytes in them.
+ * Estimates a store's slack, which is the size of the leaves that a defragmentation would save by
+ * filling the other leaves. lmdb merges a leaf only when it is three quarters empty, and keeps no
+ * count of the bytes used in leaves.
  */
 import { read, readSync } from 'node:fs';
 import { promisify } from 'node:util';
@@ -16,7 +17,7 @@ const runLeaves = 8;
 
 const readAt = promisify(read);
 
-/** Reads off the event loop, a run at a time. The commit must stay pinned. */
+/** Reads the sample off the event loop, one run at a time. The commit must stay pinned. */
 export async function slackBytesOf({ fd, meta }: FileCommit): Promise<number> {
   const tables = new FileTables(meta, (...where) => readSync(fd, ...where));
   const scratchPages = Array.from({ length: runLeaves }, () => Buffer.alloc(pageBytes));
@@ -43,10 +44,12 @@ export async function slackBytesOf({ fd, meta }: FileCommit): Promise<number> {
   return Math.floor(slackPages) * pageBytes;
 }
 
-/** Takes at most a run of pages. They are valid until the next call. */
+/** Reads at most `runLeaves` pages. The buffers are valid until the next call. */
 type ReadPages = (numbers: readonly number[], height: number) => Promise<readonly Buffer[]>;
 
-/** The leaves below at most `count` branches. Every leaf is as likely to be among them. */
+/**
+ * Returns the leaves below at most `count` branches. All leaves are equally likely to be chosen.
+ */
 async function someLeaves(root: TreeRoot, count: number, readPages: ReadPages): Promise<number[]> {
   let level = [root.page as number];
   for (let height = root.depth - 1; height > 0; height--) {
@@ -62,8 +65,9 @@ async function someLeaves(root: TreeRoot, count: number, readPages: ReadPages): 
 }
 
 /**
- * Lays the entries out as `TreeBuilder` would. Leaves that it has filled thus have no slack,
- * however badly their entries fit a page, and a store is not defragmented again for nothing.
+ * Returns how many leaves would be saved if the entries were laid out as `TreeBuilder` does. So
+ * leaves that `TreeBuilder` has filled have no slack, however badly their entries fit a page, and a
+ * store is not defragmented again for nothing.
  */
 function savedLeaves(leaves: readonly Buffer[], fill: number): number {
   const leafBytesMax = Math.floor(bodyBytes * fill);
@@ -94,7 +98,10 @@ function spread<T>(items: readonly T[], count: number): readonly T[] {
   return Array.from({ length: count }, (_, i) => items[Math.floor((i + 0.5) * distance)] as T);
 }
 
-/** Like `Promise.all`, but no read is still under way when it rejects and the file may be closed. */
+/**
+ * Like `Promise.all`, but waits for all reads before it rejects, because the caller may then close
+ * the file.
+ */
 async function allEnded<T>(reads: readonly Promise<T>[]): Promise<T[]> {
   await Promise.allSettled(reads);
   return await Promise.all(reads);

@@ -79,16 +79,16 @@ const metaPageCount = metaBytes / pageBytes;
 export type LmdbOptions = {
   /** A dedicated folder, created if missing. The caller holds the lock against other processes. */
   readonly dir: string;
-  /** For the checkpoint file; the lmdb file itself is always a real one. */
+  /** Used for the checkpoint file. The lmdb file itself is always on the real disk. */
   readonly disk: Disk;
   readonly log: Log;
   /** When false, checkpoints are not synced and do not survive a power loss. */
   readonly isSynced?: boolean;
-  /** Sizes the map. The store may be larger, or grow larger. */
+  /** Decides the size of lmdb's memory map. The store may be larger, or grow larger. */
   readonly quotaBytes?: number;
   /**
-   * The caller writes only through `withChecksums`. Otherwise the store loses its mark, as it does
-   * under an earlier release, and its copies gain no checksums.
+   * True if the caller writes only through `withChecksums`. Otherwise the checkpoint file loses its
+   * checksums mark, as it does under an earlier release, and copies of the store gain no checksums.
    */
   readonly keepsChecksums?: boolean;
   /** For metrics. */
@@ -130,13 +130,19 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #sizeAtCheckpoint: number;
   /** Cached, because every write needs it and only a commit changes it. */
   #knownSizeBytes: number | undefined;
-  /** Cached as well: every request asks for it while the file is as large as the quota. */
+  /** Cached too, because every request needs it while the file is as large as the quota. */
   #knownInUseBytes: number | undefined;
   #knownMeta: Meta | undefined;
   #committing: Promise<void> | undefined;
-  /** A checkpoint that waits for the running commit to end; the next commit waits for it. */
+  /**
+   * Set while a checkpoint waits for the running commit to end, or works between two commits. The
+   * next commit waits for this promise.
+   */
   #pinning: Promise<void> | undefined;
-  /** False after a commit that failed, or that left part of a transaction pending. */
+  /**
+   * False after a commit that failed, or that left part of a transaction pending. No checkpoint may
+   * be taken then.
+   */
   #isWhole = true;
   #isBeforeMoment = false;
   #running: Promise<void> | undefined;
@@ -147,7 +153,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #prefetch: StorePrefetch | undefined;
   #isClosing = false;
   #mapping: Mapping | undefined;
-  /** As of the last time that `#knownSizeBytes` was read from lmdb. */
+  /** The size of lmdb's memory map. It is read together with `#knownSizeBytes`. */
   #mapBytes = 0;
 
   static async open(options: LmdbOptions): Promise<LmdbBackend> {
@@ -229,14 +235,16 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return await this.#prefetcher().table(this.#lastMeta(), bucket).range(range);
   }
 
-  /** It is made on first use, which a store in memory may never have. */
+  /**
+   * The prefetcher is made on first use, because a store that fits into memory may never need it.
+   */
   #prefetcher(): StorePrefetch {
     if (this.#isClosing) throw new Error('the store is closed');
     this.#prefetch ??= new StorePrefetch(this.#fd, () => this.sizeBytes());
     return this.#prefetch;
   }
 
-  /** For prefetches only: a running commit may be writing it. */
+  /** Only prefetches may use this, because a running commit may be writing the meta page. */
   #lastMeta(): Meta {
     this.#knownMeta ??= newestMeta(readMetaPages(this.#fd));
     return this.#knownMeta;
@@ -260,7 +268,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     });
   }
 
-  /** Cut to the file's size. */
+  /** Returns lmdb's memory map, limited to the file's size. */
   #mappingOf(fd: number): Mapping | undefined {
     const { size: bytes } = fstatSync(fd);
     // The binding keeps an outgrown mapping until it closes, and an open file never shrinks.
@@ -280,8 +288,9 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       if (isOpen && !this.#isClosing) return this.#fd;
       throw new Error('the state that was being read has been replaced or closed');
     };
-    // The meta pages are stable only between commits, so cursors include a commit that is running.
-    // The pin itself may or may not; the write-behind layers above hide the difference.
+    // The meta pages are stable only between commits, so cursors wait for a running commit and
+    // include it. The pin itself may or may not include that commit; the write-behind layers above
+    // hide the difference.
     const cursors = async (access?: FileAccess): Promise<OpenCursor> => {
       if (this.#committing !== undefined) await this.#committing;
       assert(begun === this.#writeCount + this.#commitCount, 'cursors directly follow their pin');
@@ -295,7 +304,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
         const meta = newestMeta(readMetaPages(fd()));
         return { fd: fd(), meta, mapping: this.#mappingOf(fd()), hasChecksums: this.hasChecksums };
       } catch {
-        // The pin is closed, or the disk has failed, which the writer reports.
+        // Either the pin is closed or the disk has failed. The writer reports a failed disk.
         return undefined;
       }
     };
@@ -321,18 +330,18 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   }
 
   /**
-   * Every transaction begins without a free list in the binding's memory, and so saves all that it
-   * loads. Of a list that it has kept, the binding saves only a part, and can then abort
-   * over a missing record. It keeps an exhausted list whatever the options say, but not past a
-   * transaction that was rolled back (docs/internals/lmdb.md). Returns the writes that must
-   * precede the transaction.
+   * Makes every transaction begin without a free list in the binding's memory, so that the binding
+   * saves all of the list that it loads. If the binding keeps a list from an earlier transaction,
+   * it saves only a part, and can then abort over a missing record. It keeps an exhausted list
+   * whatever the options say, but drops the list when a transaction is rolled back
+   * (docs/internals/lmdb.md). Returns the page writes that must precede the transaction.
    */
   #prepareTransaction(changes?: Changes): readonly PageWrite[] {
     this.#root.transactionSync(() => ABORT);
     renewReader(this.#root as unknown as Internals);
     const reachedBytes = this.sizeBytes() + mapMarginBytes;
     if (reachedBytes <= this.#mapBytes) return this.#freeList.sortIfDue(this.sizeBytes(), changes);
-    // The binding adds a map of twice the size when the file outgrows the last one.
+    // When the file outgrows its memory map, the binding adds a map of twice the size.
     checkAddressSpace(2 * reachedBytes);
     return [];
   }
@@ -389,7 +398,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     this.#isWhole = false;
     for (const part of parts) {
       const startMs = meter?.clock.monotonicMs() ?? 0;
-      // A file that was opened with gaps all over leaves them to the next checkpoint.
+      // If many pages have not been checked for gaps, as after opening a file that has gaps, the
+      // next checkpoint fills the gaps instead.
       const fillsGaps = !this.#gaps.isFarBehind(this.#pageCount());
       const sorting = this.#prepareTransaction(part);
       if (sorting.length > 0) await writePages(this.#fd, sorting);
@@ -397,14 +407,17 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       if (status !== 0) nativeAddon.lmdbError(status);
       this.#forgetLastCommit();
       meter?.committed((meter.clock.monotonicMs() - startMs) / 1_000);
-      // The new pages are still in the processor's cache, and the next checkpoint need not wait.
+      // Fill the gaps now, while the new pages are still in the CPU cache. The next checkpoint then
+      // need not wait for that.
       if (fillsGaps) await this.#gaps.fillAfterCommit(this.#pageCount());
       this.#sync?.committed(part.count, this.#running !== undefined);
     }
     this.#isWhole = isWhole;
   }
 
-  /** Calls during a running checkpoint share the next one, which covers all their commits. */
+  /**
+   * All calls during a running checkpoint share the next checkpoint, which covers their commits.
+   */
   checkpoint(urgency: Urgency = 'awaited'): Promise<void> {
     if (this.#running === undefined) return this.#startCheckpoint(urgency);
     this.#next ??= this.#running.then(() => {
@@ -443,7 +456,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return Math.max(0, this.sizeBytes() - this.#sizeAtCheckpoint);
   }
 
-  /** `close` must wait for it. */
+  /** The caller must let the copy end before it calls `close`. */
   async copyTo(dir: string, afterStep?: () => Promise<void>): Promise<void> {
     const { isSynced = true, keepsChecksums = false } = this.#options;
     await createEmptyStore({ ...this.#options, dir });
@@ -459,7 +472,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     }
   }
 
-  /** `close` must wait for it. */
+  /** The caller must let the walk end before it calls `close`. */
   walk(options: WalkOptions): Promise<void> {
     const load = (runs: readonly PageRun[]) => this.#prefetcher().load(runs);
     return this.#withCommit((commit) => walkCommit(commit, load, options));
@@ -506,7 +519,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     const found = bytes === undefined ? formatVersion : utf8Text(bytes);
     if (found !== formatVersion) {
       const message = `${this.#options.dir} has store format ${found}, this is ${formatVersion}`;
-      // A later format would have another mark.
+      // A store of a later format would have another mark in its checkpoint file. So with our
+      // checksums mark, an unknown format means damage.
       throw exitError(this.hasChecksums ? 'DamagedData' : 'Other', message);
     }
     this.write((txn) => {
@@ -578,7 +592,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     try {
       const { disk, dir, isSynced = true } = this.#options;
       await this.#sync?.sync(newestMeta(Buffer.from(metaPages)));
-      // A tool like rsync replaces the files, and leaves the folders in place.
+      // Check the file itself, because a tool like rsync replaces files and leaves their folders in
+      // place.
       const path = `${dir}/${dataName}`;
       if (!(await withPath(disk, path, (route) => leadsTo(route, this.#fd))))
         throw movedError(path);
@@ -599,7 +614,10 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   }
 }
 
-/** Makes a store for `NewStore`. It has no record, because only an empty table can get a new tree. */
+/**
+ * Creates a store for `NewStore` to fill. Even the format record is deleted, because only an empty
+ * table can get a new tree.
+ */
 export async function createEmptyStore({ dir, disk, log }: LmdbOptions): Promise<void> {
   const empty = await LmdbBackend.open({ dir, disk: unsyncedDisk(disk), log, isSynced: false });
   try {

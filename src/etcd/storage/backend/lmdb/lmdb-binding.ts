@@ -58,7 +58,10 @@ export function openRoot(path: string, needs: OpenNeeds): RootDatabase<Uint8Arra
   } as RootDatabaseOptionsWithPath);
 }
 
-/** The transaction of the oldest pin or cursor, from lmdb's table: `process thread transaction`. */
+/**
+ * Returns the transaction id of the oldest pin or cursor. Each row of lmdb's reader list is
+ * `process thread transaction`.
+ */
 export function oldestReader(root: RootDatabase<Uint8Array, Uint8Array>): number {
   const rows = [...root.readerList().matchAll(/^ *\d+ [0-9a-f]+ (\d+)$/gm)];
   assert(rows.length > 0, "lmdb lists the checkpoint's reader");

@@ -18,7 +18,10 @@ const deleteFlags = 13;
 const appendFlag = 0x20000;
 const failedFlag = 0x4000000;
 const headBytes = 12;
-/** With the address, the gap before it, and the terminator. */
+/**
+ * The most bytes that an instruction needs besides its key: the head, the gap, the value's address
+ * and the terminator.
+ */
 const overheadBytesMax = headBytes + 16 + 8 + 4;
 const memoryBytesMin = 64 * 1024;
 const memoryBytesKept = 4 * 1024 * 1024;
@@ -27,7 +30,9 @@ const memoryBytesKept = 4 * 1024 * 1024;
 export type WriterThread = {
   /** Returns the native address of the bytes, which is stable while they are referenced. */
   readonly addressOf: (memory: ArrayBufferLike) => number;
-  /** `ended` gets 0 or lmdb's error number, in a later turn. */
+  /**
+   * Starts the thread. In a later turn of the event loop, `ended` gets 0 or lmdb's error number.
+   */
   readonly start: (address: number, ended: (status: number) => void) => void;
   readonly databaseOf: (bucket: Bucket) => number;
 };

@@ -12,8 +12,8 @@ export function isLmdbDamage(error: unknown): boolean {
 }
 
 /**
- * Whether a read has met damage, or follows one that did in its transaction (MDB_BAD_TXN). That
- * code means no damage after a write, where a full disk causes it too.
+ * Whether a read has met damage, or follows such a read in the same transaction (MDB_BAD_TXN). Use
+ * this only for reads: after a write, a full disk causes MDB_BAD_TXN too.
  */
 export function isDamagedRead(error: unknown): boolean {
   return isLmdbDamage(error) || (error as { code?: unknown } | undefined)?.code === -30_782;

@@ -23,14 +23,14 @@ import { mappingOf } from './file-mapping.ts';
 import { newestMeta } from './lmdb-page.ts';
 import { fileMode, metaBytes, pageBytes } from './prepare-file.ts';
 
-/** docs/internals/lmdb.md lists what to check before changing it. */
+/** docs/internals/lmdb.md lists what to check before this version is changed. */
 export const bindingVersion = '3.5.12';
 
 /** Headroom that covers one transaction's growth, and the process's other address space needs. */
 export const mapMarginBytes = 256 * 1024 * 1024;
-/** A larger quota is meant as none. */
+/** A larger quota is meant as "no limit", so the memory map is not sized for it. */
 const mappedQuotaBytesMax = 64 * 1024 ** 3;
-/** lmdb's table of readers: a slot of 64 bytes for each, after a header. */
+/** The size of lmdb's lock file: a header, and a slot of 64 bytes for each reader. */
 const lockBytes = 64 * limits.storeReadersMax + pageBytes;
 const readOrCreate = constants.O_RDWR | constants.O_CREAT;
 
@@ -53,7 +53,7 @@ export type OpenNeeds = {
 
 /** Returns the size of the map to open the file with. Throws if lmdb could not open it. */
 export function prepareOpen(path: string, { readOnly, quotaBytes = 0 }: OpenNeeds): number {
-  // They stay open together, because lmdb needs three descriptors.
+  // The descriptors stay open together, to prove that lmdb can get the three that it needs.
   const descriptors: number[] = [];
   const open = (name: string, flags: number): number => {
     descriptors.push(openSync(name, flags, fileMode));
@@ -93,13 +93,13 @@ export function checkAddressSpace(mapBytes: number): void {
   );
 }
 
-/** Returns the size of the file's last commit. */
+/** Returns the file's size in bytes according to its last commit, or 0 for an empty file. */
 function checkData(fd: number, readOnly: true | undefined): number {
   const metaPages = Buffer.alloc(metaBytes);
   if (readSync(fd, metaPages, 0, metaBytes, 0) > 0 || readOnly) {
     return (newestMeta(metaPages).lastPage + 1) * pageBytes;
   }
-  // lmdb begins an empty file with its meta pages, which need room.
+  // lmdb will write two meta pages into the empty file, so test that the disk has room for them.
   try {
     writeFileSync(fd, metaPages);
   } finally {
@@ -108,7 +108,10 @@ function checkData(fd: number, readOnly: true | undefined): number {
   return 0;
 }
 
-/** lmdb writes this file through a map, where a hole on a full volume would be a SIGBUS. */
+/**
+ * Allocates the lock file's blocks. lmdb writes that file through a memory map, where a write to a
+ * hole on a full volume would cause a SIGBUS.
+ */
 function prepareLock(fd: number): void {
   if (fstatSync(fd).blocks * 512 < lockBytes) {
     const bytes = Buffer.alloc(lockBytes);
@@ -154,9 +157,10 @@ function canMap(fd: number): boolean | undefined {
 }
 
 /**
- * The binding hands out large values through windows of 4 GiB that overlap, and remembers each by
- * its address even after a close. A window that the map's end had cut would be too short for the
- * next store at that address.
+ * Rounds a map's size up to whole windows. The binding hands out large values through overlapping
+ * windows of 4 GiB, and remembers each window by its address even after a close. If the map ended
+ * inside a window, that window would be too short for the next store that is mapped at the same
+ * address.
  */
 function wholeWindows(bytes: number): number {
   const [step, overlap] = [0xf000_0000, 0x1000_0000];

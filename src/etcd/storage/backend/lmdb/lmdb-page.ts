@@ -34,7 +34,7 @@ export const nodeBytesMax = bodyBytes / 2 - 2;
 export const overflowRefBytes = 24;
 /** lmdb's own bound for the depth of a tree. */
 export const depthMax = 32;
-/** What findings call the tree that has the roots of all tables. */
+/** The name, in damage reports, of lmdb's main database, which holds the roots of all tables. */
 export const tablesName = 'table of tables';
 
 export const pageFlag = { branch: 1, leaf: 2, overflow: 4, meta: 8 } as const;
@@ -60,7 +60,7 @@ export type TreeRoot = {
   readonly leafPages: number;
   readonly overflowPages: number;
   readonly entries: number;
-  /** undefined: the tree is empty. */
+  /** The root page; undefined if the tree is empty. */
   readonly page: number | undefined;
 };
 
@@ -234,7 +234,7 @@ export function nodeBytes(page: Buffer, node: number, isLeafPage: boolean): numb
 
 type KeyOrder = (a: Uint8Array, b: Uint8Array) => number;
 
-/** Keys from `from` on and below `to`; undefined: no bound. */
+/** The keys from `from` up to but excluding `to`. An undefined bound does not limit them. */
 export type KeyBounds = { readonly from: Buffer | undefined; readonly to: Buffer | undefined };
 
 /**
@@ -264,7 +264,7 @@ export function keyOrderProblem(
   return 'its last key belongs to the next page';
 }
 
-/** Compares an element's key with the one before it, without a view of either. */
+/** Compares an element's key with the previous element's key, without allocating views of them. */
 function stepTo(page: Buffer, element: number): number {
   const node = nodeAt(page, element);
   const before = nodeAt(page, element - 1);

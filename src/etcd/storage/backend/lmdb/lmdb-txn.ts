@@ -32,10 +32,14 @@ export type Pin = { done(): void };
 const firstKey = Buffer.from([0]);
 const appendOption = { append: true };
 
-/** The same table, with ranges that yield their entries in scratch buffers of their own. */
+/**
+ * Returns a copy of the table object whose ranges yield their entries in reused buffers. The
+ * buffers belong to that copy.
+ */
 function lendingTable(table: Db): Db {
   const [scratchKey, scratchValue] = [new ScratchBuffer(), new ScratchBuffer()];
-  // These replace the binding's decoders, which allocate. Any other read overwrites their input.
+  // These functions replace the binding's decoders, which allocate. They must copy, because any
+  // other read overwrites their input.
   return Object.assign(Object.create(Object.getPrototypeOf(table)) as Db, table, {
     readKey: (bytes: Uint8Array, start: number, end: number) =>
       scratchKey.copyOf(bytes, start, end),
@@ -46,7 +50,10 @@ function lendingTable(table: Db): Db {
   });
 }
 
-/** A range that is made once and begun many times, which saves most of a short one's cost. */
+/**
+ * A range of the binding that is created once and iterated many times. Creating a range is most of
+ * the cost of a short search.
+ */
 class Search {
   readonly #options: { start: Uint8Array; transaction: Pin | undefined };
   readonly #range: ReturnType<Db['getRange']>;
@@ -84,7 +91,7 @@ function readersOf(table: Db): Readers {
   return own;
 }
 
-/** Reads and writes of one transaction: the current one, or the pinned one. */
+/** The reads and writes of lmdb's current transaction, or the reads of a pinned transaction. */
 export class LmdbTxn implements WriteTxn, PinnedRead {
   readonly #dbs: Dbs;
   readonly #pin: Pin | undefined;
@@ -135,7 +142,10 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
     return this.#dbs[bucket].getKeysCount(this.#rangeOptions(from, to, undefined));
   }
 
-  /** The binding skips to an offset without looking at the range's end, and cannot limit a count. */
+  /**
+   * The binding cannot limit a count, so this skips `about` keys instead. The binding skips to an
+   * offset without looking at the range's end.
+   */
   countSome(
     bucket: Bucket,
     from: Uint8Array,

@@ -6,9 +6,9 @@ import { pageBytes } from './prepare-file.ts';
 
 /** Cloud volumes count a write of up to this size as one request. */
 const requestPages = (256 * 1024) / pageBytes;
-/** A write of the log waits behind at most so many requests, unless the log itself forces more. */
+/** A WAL write waits behind at most this many requests, unless the WAL's growth forces more. */
 const portionRequestsMax = 4;
-/** The log may write this much for each request, so that many puts share a page of the index. */
+/** The WAL may grow by this much for each request, so that many puts share a page of the index. */
 const logBytesPerRequest = 128 * 1024;
 
 export type Pacing = {
@@ -22,7 +22,7 @@ export type Pacing = {
 
 /**
  * Sends pages to the disk in small portions between the log's writes. `isWritten` has a 1 for each
- * of them. It stops early if the log goes quiet, and leaves the rest to the caller's sync.
+ * page to send. If the log goes quiet, this stops early and leaves the rest to the caller's sync.
  *
  * Two schedules say how much is due, and the faster one counts:
  *
@@ -35,7 +35,7 @@ export async function pacePages(isWritten: Uint8Array, pacing: Pacing): Promise<
   const { share, spreadMs, fileBytes, write } = pacing;
   const requests = requestsFor(isWritten);
   const totalBytes = requests.reduce((sum, { bytes }) => sum + bytes, 0);
-  // Writes wait in memory meanwhile, and they must not fill their backlog.
+  // New writes wait in memory meanwhile, and must not fill the backlog of pending writes.
   const backlogBytes = memoryShare(limits.pendingBacklogBytesMax, 1 / 32);
   const scatteredBytes = Math.min(requests.length * logBytesPerRequest, backlogBytes / 2);
   const allowedBytes = Math.max(totalBytes / 2, scatteredBytes);
@@ -52,7 +52,7 @@ export async function pacePages(isWritten: Uint8Array, pacing: Pacing): Promise<
   }
 }
 
-/** Each run of neighbouring pages, in pieces of at most one request. */
+/** Returns the runs of adjacent pages, split into pieces of at most `requestPages`. */
 function requestsFor(isWritten: Uint8Array): FileRange[] {
   const requests: FileRange[] = [];
   for (let first = isWritten.indexOf(1); first >= 0; ) {
@@ -64,7 +64,7 @@ function requestsFor(isWritten: Uint8Array): FileRange[] {
   return requests;
 }
 
-/** Some disks take larger requests, so neighbours go to the kernel together. */
+/** Joins adjacent requests, because some disks accept larger requests. */
 function joined(requests: readonly FileRange[]): FileRange[] {
   const ranges: FileRange[] = [];
   for (const { position, bytes } of requests) {

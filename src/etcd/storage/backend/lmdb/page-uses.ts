@@ -12,7 +12,7 @@ export type PageProblem = {
 };
 
 export type PageCounts = {
-  /** The number of pages in this state. */
+  /** The number of pages in the commit. */
   readonly pages: number;
   readonly usedPages: number;
   readonly freePages: number;
@@ -38,7 +38,7 @@ export class PageUses {
     return this.#marks.length;
   }
 
-  /** Marks pages as used. After the problem `free-and-used` they can still be read. */
+  /** Marks pages as used. If the problem is `free-and-used`, the pages can still be read. */
   use(first: number, count: number): PageProblem | undefined {
     const marks = this.#marks;
     if (!(first >= 2 && count >= 1 && first + count <= marks.length)) {
@@ -56,7 +56,9 @@ export class PageUses {
     return problem;
   }
 
-  /** Marks the pages that a record of the free list names. free-list.ts has its layout. */
+  /**
+   * Marks the pages that a record of the free list names. free-list.ts shows the record's layout.
+   */
   free(record: Buffer): PageProblem[] {
     const [marks, problems] = [this.#marks, [] as PageProblem[]];
     const count = record.length < 8 ? 0 : u64(record, 0);
@@ -72,7 +74,7 @@ export class PageUses {
         const message = `it names page ${number + run - 1}, there are ${this.#lastPage + 1}`;
         return [...problems, damage('free-list', undefined, message)];
       }
-      // The file may end before free pages.
+      // Free pages may lie beyond the end of the file.
       for (let page = number; page < Math.min(number + run, marks.length); page++) {
         const mark = marks[page] as number;
         if ((mark & used) !== 0)
@@ -90,7 +92,7 @@ export class PageUses {
     return [...this.#marks.keys()].filter((page) => page >= 2 && this.#isUsed(page));
   }
 
-  /** Call it after a whole walk. */
+  /** Counts the pages and reports the leaked pages. Valid only after a walk of all tables. */
   count(report: (problem: PageProblem) => void): PageCounts {
     const counts = { pages: this.length, usedPages: 0, freePages: 0, leakedPages: 0 };
     this.#marks.forEach((mark, page) => {

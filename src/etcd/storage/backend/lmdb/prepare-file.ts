@@ -16,7 +16,10 @@ export const checkpointName = 'checkpoint';
 /** Fixed, so that a data directory can move between machines with different page sizes. */
 export const pageBytes = 4096;
 export const metaBytes = 2 * pageBytes;
-/** A start reads and rewrites this much of the file's end: a block device's largest request. */
+/**
+ * A start reads and rewrites this much of the file's end. It is the size of a block device's
+ * largest request.
+ */
 export const rewrittenBytes = 4 * 1024 * 1024;
 
 export type StoreFile = {
@@ -26,10 +29,10 @@ export type StoreFile = {
 };
 
 /**
- * Rolls the lmdb file back to its last checkpoint and returns that, or undefined for an empty
- * store. Only the checkpoint's pages are known to be on disk. Later pages may exist only in the
- * page cache: after a failed write the kernel marks a page clean, and no later sync reports it. The
- * log is replayed to restore them.
+ * Rolls the lmdb file back to its last checkpoint and returns the checkpoint, or undefined for an
+ * empty store. Only the checkpoint's pages are known to be on disk. Later pages may exist only in
+ * the page cache: after a failed write the kernel marks a page clean, and no later sync reports it.
+ * The log is replayed to restore them.
  */
 export async function prepareFile({ dir, disk, log }: StoreFile): Promise<Checkpoint | undefined> {
   await disk.makeDir(dir);
@@ -98,8 +101,9 @@ async function returnTo(
   try {
     await file.sync();
   } catch (error) {
-    // The kernel reports a failed write at the next sync, even to another process. It can only
-    // concern unreferenced pages, so consume it here instead of failing the first checkpoint.
+    // The kernel reports a failed write at the next sync, even to another process. The failure can
+    // concern only pages that the checkpoint does not use. So consume the error here, instead of
+    // letting it fail the first checkpoint.
     log.warn('the disk reported a failed write from before this start', { error });
     await writeEndAgain(file, sizeBytes);
     // A second failure means the disk is still failing, and aborts the start.

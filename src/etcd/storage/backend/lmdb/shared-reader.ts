@@ -8,9 +8,9 @@ export type SharedReader = {
 const noTimer = (() => true) as unknown as typeof setTimeout;
 
 /**
- * Lets the next read see the latest commit, and keeps its transaction until the next call. The
- * binding would end it by a timer, in case another process writes the file. None does, and that
- * timer would wake the member a millisecond after every read.
+ * Lets the next read see the latest commit, and keeps that read transaction open until the next
+ * call. The binding would end the transaction with a timer, in case another process writes the
+ * file. No other process does, and the timer would wake the member a millisecond after every read.
  */
 export function renewReader(root: SharedReader): void {
   root.resetReadTxn();
@@ -24,9 +24,9 @@ export function renewReader(root: SharedReader): void {
 }
 
 /**
- * Like `renewReader`, after a read has met a damaged page. lmdb then refuses every other read in
- * that transaction. If a pin shares it and no commit has followed, the binding would hand it out
- * again, unless it counts as done.
+ * Like `renewReader`, for use after a read has met a damaged page. lmdb then refuses every other
+ * read in that transaction. If a pin shares the transaction and no commit has followed, the binding
+ * would hand the transaction out again. Setting `isDone` for a moment prevents that.
  */
 export function replaceReader(root: SharedReader): void {
   const spoiled = root.useReadTransaction();

@@ -20,7 +20,10 @@ export function storeIdOf(metaPages: Buffer): Buffer | undefined {
   return crc32c(id) === metaPages.readUInt32LE(crcAt) ? id : undefined;
 }
 
-/** A crash before the next checkpoint leaves the store without an id, as it was. */
+/**
+ * Gives the store an id if it has none. A crash before the next checkpoint leaves the store without
+ * an id, as it was.
+ */
 export function ensureStoreId(fd: number, file: FileIdentity): void {
   if (storeIdOf(readMetaPages(fd)) !== undefined) return;
   const id = encodeIdentities(file);

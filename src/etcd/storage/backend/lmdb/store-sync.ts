@@ -9,19 +9,23 @@ import { pacePages } from './paced-pages.ts';
 import { readMetaPages } from './prepare-file.ts';
 
 /**
- * The time over which each round of a checkpoint spreads its pages. Readers can force commits
- * during a round, and the next round then takes their pages. The sync writes what is left.
+ * On a slow disk, a checkpoint sends its pages in rounds, and each round spreads its pages over one
+ * of these times. Readers can force commits during a round, and the next round sends the pages of
+ * those commits. The final sync writes what is left.
  */
 const roundsMs = [8_000, 4_000, 2_000, 1_000];
-/** On a slow disk, a round does not wait for the checkpoint once the log has written this much. */
+/** On a slow disk, a round starts between checkpoints once the WAL has grown by this much. */
 const earlyRoundBytes = 2 * 1024 * 1024;
-/** The writes of the log that go alone before and after a sync, unless they are this large. */
+/**
+ * Before and after a sync, this many WAL writes get the disk to themselves. The pause ends early
+ * once they have written `bytesMax`.
+ */
 const rest = { turns: 4, bytesMax: 256 * 1024 };
 
 const syncFile = (fd: number): Promise<void> => promisify(fs.fdatasync)(fd);
 
 export type SyncedStore = {
-  /** The file at `path`, opened before the first write. */
+  /** A descriptor of the file at `path`. It must have been opened before the first write. */
   readonly fd: number;
   readonly path: string;
   readonly share: DiskShare | undefined;
@@ -32,19 +36,32 @@ export type SyncedStore = {
 
 /**
  * Brings the committed pages of lmdb's file to the disk, so that the log's writes do not queue
- * behind many of them. Only the `fdatasync` in `sync` promises anything. The other steps decide
- * when the disk does the work, and a crash in them leaves what it would leave without them.
+ * behind many of them. Only the `fdatasync` in `sync` guarantees durability. The other steps only
+ * decide when the disk does the work. After a crash in any of them, the store reopens at its last
+ * checkpoint as usual.
  */
 export class StoreSync {
   readonly #store: SyncedStore;
-  /** Another open of the file, so that a failed write is still reported to the store's own. */
+  /**
+   * A second open of the file, for `writeBack`. The kernel reports a failed write once to each
+   * open, so the store's own descriptor still gets its report.
+   */
   readonly #writebackFd: number;
-  /** The last commit whose pages were sent. The checkpoint's reader keeps its pages intact. */
+  /**
+   * The last commit whose pages were sent to the disk. The checkpoint's read transaction keeps lmdb
+   * from reusing those pages.
+   */
   #sent: Meta;
-  /** The newest commit that pacing knows. The meta pages cannot be read while a commit runs. */
+  /**
+   * The newest commit known here. It is kept because the meta pages cannot be read while a commit
+   * runs.
+   */
   #latest: Meta;
   #sentAtLogBytes = 0;
-  /** The work that `committed` has started. A sync that failed stays here for good. */
+  /**
+   * The sync or round that `committed` has started. A failed sync stays here for good, so that
+   * every later `sync` rejects.
+   */
   #early: Promise<void> | undefined;
   #unsyncedChanges = 0;
   #isPacing = false;
@@ -62,9 +79,9 @@ export class StoreSync {
   }
 
   /**
-   * Call it right after each commit. Between checkpoints it starts work that keeps the next one
-   * short, and on a fast disk that is a whole sync. The kernel reports a failure only once, so that
-   * checkpoint must inherit it.
+   * Must be called right after each commit. Between checkpoints, this starts work that keeps the
+   * next checkpoint short. On a fast disk that work is a full sync. The kernel reports a failed
+   * write only once, so if that sync fails, the next checkpoint must fail too.
    */
   committed(changes: number, isInCheckpoint: boolean): void {
     this.#unsyncedChanges += changes;
@@ -105,7 +122,10 @@ export class StoreSync {
     return share?.isContended === true && canWriteBack() ? share : undefined;
   }
 
-  /** A sync takes several requests for the journal, and so does the checkpoint's own file. */
+  /**
+   * Leaves a slow disk to the WAL for a few writes. A sync costs several requests for the file
+   * system's journal, and so does writing the checkpoint file.
+   */
   async #rest(): Promise<void> {
     const share = this.#slowShare();
     const untilBytes = (share?.loggedBytes ?? 0) + rest.bytesMax;

@@ -49,13 +49,16 @@ export type TreeWalkParts = {
   readonly filePages: number;
   readonly meta: Meta;
   readonly hasChecksums: boolean;
-  /** Limits the walk to these tables, besides lmdb's own. */
+  /** Limits the walk to these tables. lmdb's main database and free list are always walked. */
   readonly only?: readonly Bucket[] | undefined;
   readonly report: (problem: TreeProblem) => void;
 };
 
 const freeListName = 'free list';
-/** These grow with the keys. The others are walked first, because a start reads all of them. */
+/**
+ * These tables grow with the number of keys. The other tables are walked first, because a start
+ * reads them completely.
+ */
 const largeTables: readonly string[] = ['history', 'index', 'index_long', 'graves', 'lease_keys'];
 /** A step reads this many leaves, or values of about as many pages. */
 const stepPages = 64;
@@ -70,13 +73,14 @@ type Tree = {
 /** A page as its parent refers to it. */
 type Child = KeyBounds & { readonly tree: Tree; readonly number: number; readonly depth: number };
 type Branch = Child & { readonly transaction: number };
-/** Yields the pages that it is about to read, so that the caller can load them, or pause. */
+/** A walk yields the pages that it is about to read, so that the caller can load them, or pause. */
 type WalkSteps<T = void> = Generator<readonly PageRun[], T, undefined>;
 
 /**
- * Checks one commit of lmdb's file without lmdb, so that no damage can crash it: the pages of each
- * tree, their order and counts, the free list, and the checksums and sums of the records. It takes
- * the branches of the latest transactions first, because a power cut damages their pages.
+ * Checks one commit of lmdb's file without lmdb, so that damage cannot crash the process. The walk
+ * checks the pages of each tree, their order and counts, the free list, and the checksums and sums
+ * of the records. It visits the branches of the latest transactions first, because a power cut
+ * damages their pages.
  *
  * A problem with a page is reported only if a second read gives the same bytes. Otherwise the walk
  * throws, as it does for an I/O error.
@@ -86,7 +90,7 @@ export class TreeWalk {
   readonly #parts: TreeWalkParts;
   readonly #tally: Tally | undefined;
   readonly #trees: Tree[] = [];
-  /** The branches whose children are yet to be read, the latest last. */
+  /** The branches whose children are yet to be read, sorted so that the newest branch is last. */
   readonly #branches: Branch[] = [];
   readonly #scratchLeaves = Buffer.allocUnsafeSlow(stepPages * pageBytes);
   #scratchValue = Buffer.alloc(0);
@@ -97,7 +101,7 @@ export class TreeWalk {
     this.uses = new PageUses(parts.meta.lastPage, parts.filePages);
   }
 
-  /** The entries that it has read, those of the free list apart. */
+  /** The number of entries read so far, without the entries of the free list. */
   get entries(): number {
     return this.#trees.reduce((sum, { counts }) => sum + counts.entries, 0);
   }
@@ -201,8 +205,9 @@ export class TreeWalk {
     }
     tree.counts.leafPages += 1;
     tree.counts.entries += count;
-    // A damaged key has its finding, and costs its page only in the index. There it also misleads
-    // the searches of commits, which then put sound records where reads do not find them.
+    // A damaged key has been reported already, so the wrong order that it causes is reported only
+    // in the index. There the key also misleads the searches of commits, which then put sound
+    // records where reads do not find them.
     const problem = isEachIntact || tree.name === 'index' ? orderProblem(page, leaf) : undefined;
     if (problem === undefined) return;
     const isSeenByReads = this.#tally !== undefined && !isInline(tree.name);
@@ -260,7 +265,10 @@ export class TreeWalk {
     return false;
   }
 
-  /** Returns false if the pages cannot be read. With `element`, they hold a value of the leaf. */
+  /**
+   * Marks pages as used, and returns false if they cannot be read. If `element` is given, they are
+   * the overflow pages of that element of the leaf.
+   */
   #use(child: Child, first: number, count: number, element?: number): boolean {
     const problem = this.uses.use(first, count);
     if (problem === undefined) return true;
@@ -272,7 +280,7 @@ export class TreeWalk {
     return problem.kind === 'free-and-used';
   }
 
-  /** Reports that some records of this page, or of those below it, are out of reach. */
+  /** Reports that some records of this page, or of the pages below it, cannot be reached. */
   #lose(child: Child, problem: PageProblem, read: Buffer | undefined, hasHole = true): void {
     const { tree } = child;
     const { name: table, bucket } = tree;
@@ -283,7 +291,10 @@ export class TreeWalk {
     this.#parts.report({ ...problem, table, hole });
   }
 
-  /** A search for a key next to a page can step onto it, so both neighbours are in the hole too. */
+  /**
+   * Returns the range of keys that a damaged page makes unreadable. A search for a key next to the
+   * page can step onto the page, so the range includes the nearest key on each side.
+   */
   #holeAround({ tree, from, to }: Child, bucket: Bucket): Hole {
     const before = from && this.#keyBeside(tree, from, 'before');
     const after = to && this.#keyBeside(tree, to, 'after');
@@ -331,7 +342,7 @@ export class TreeWalk {
   #readPages(into: Buffer, first: number, count: number): Buffer {
     const bytes = count * pageBytes;
     const got = this.#parts.read(into, 0, bytes, first * pageBytes);
-    // What a truncated file lacks fails the checks, like any page of zeros.
+    // The part that a truncated file lacks becomes zeros, which then fail the page checks.
     return into.fill(0, got, bytes).subarray(0, bytes);
   }
 

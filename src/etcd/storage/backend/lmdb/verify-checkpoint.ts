@@ -1,7 +1,8 @@
 /**
- * lmdb trusts its meta pages, so a checkpoint must be shown to fit the file before it is applied.
- * It does if both files are still those that the member wrote. A copy of a running member can have
- * a file that lacks the checkpoint's pages, or in which they have been used again.
+ * lmdb trusts its meta pages, so a checkpoint must be shown to fit the lmdb file before it is
+ * applied. It fits if both files are the originals that the member wrote. In a copy of a running
+ * member's folder, the checkpoint's pages may be missing from the lmdb file, or may have been
+ * reused.
  */
 
 import { readSync } from 'node:fs';
@@ -46,7 +47,8 @@ export async function verifyCheckpoint({ dir, disk, log }: StoreFile): Promise<v
       );
     }
     const data = await file.stat({ bigint: true });
-    // An older release does not name the files. After a clean stop it is spared the long check.
+    // A checkpoint of an older release has no file identities. Equal meta pages then show a clean
+    // stop, after which the long check is skipped.
     const isOriginal =
       files === undefined
         ? saved.equals(found)

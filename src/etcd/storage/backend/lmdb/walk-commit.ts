@@ -1,4 +1,4 @@
-/** The walks of a member: before lmdb opens the file, and over a pinned commit. */
+/** The checks of a member's store (tree-walk.ts): before lmdb opens it, and on a pinned commit. */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { exitError } from '../../../../base/reports/exit-reason.ts';
 import type { Bucket, FileCommit } from '../backend.ts';
@@ -16,7 +16,10 @@ export function checkBeforeOpen(path: string): void {
   throw exitError('DamagedData', `${path} is damaged: ${finding}; ${remedy}`);
 }
 
-/** Walks the last commit of a file with checksums, which nothing may write meanwhile. */
+/**
+ * Returns the first damage in the last commit of a file with checksums. Nothing may write to the
+ * file meanwhile.
+ */
 export function firstDamageIn(path: string, only?: readonly Bucket[]): string | undefined {
   const fd = openSync(path, 'r');
   let first: string | undefined;
