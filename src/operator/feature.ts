@@ -1,4 +1,8 @@
-/** A feature is one value: its pure steps, and `io`, which reads and writes for one cluster. */
+/**
+ * A feature of the operator consists of its pure planning steps, and of `io`, which reads and
+ * writes for one cluster. Each cluster has a runner (runner/runner.ts), which calls the features in
+ * every reconcile pass.
+ */
 
 import type { Clock } from '../base/clock.ts';
 import type { Log, LogFields } from '../base/log.ts';
@@ -26,7 +30,7 @@ export type FeatureIo = PassHooks & {
   readonly execute?: { readonly [Kind in Action['kind']]?: Executor<ActionOf<Kind>> };
   /** A member's stream or the platform has reported a change. */
   changed?(): void;
-  /** A heartbeat of the streams is due. */
+  /** Called periodically, so that the feature can notice a member whose stream has gone silent. */
   tick?(): void;
   close?(): void;
 };
@@ -36,7 +40,7 @@ export type FeatureIo = PassHooks & {
  *
  * An error before `planned` ends the pass without writing a status, so a hook leaves out what it
  * cannot read instead of throwing. An operator pod without the Lease calls only `begin` and
- * `connect`, which must not write there.
+ * `connect`, so these two hooks must not write in such a pod.
  */
 type PassHooks = {
   begin?(declared: DeclaredAccess): Promise<void>;
@@ -52,8 +56,8 @@ type PassHooks = {
    */
   planned?(result: ReconcileResult): void | Promise<number | undefined>;
   /**
-   * Returns true if the feature takes charge of the batch, so that the batch can outlast the pass.
-   * The runner then skips that batch.
+   * Returns true if the feature executes this batch of planned actions itself, so that the batch
+   * can outlast the pass. The runner then skips that batch.
    */
   claim?(batch: readonly Action[]): boolean;
   /** Whether the feature needs another pass soon, although this pass had nothing to do. */

@@ -1,5 +1,6 @@
 /**
- * A series is a run of change files of one history, without a gap, in which time never goes back.
+ * A series is a sequence of change files that a backup stream has written. Its revisions have no
+ * gap, and its times never go back. All its files belong to one history (record.ts).
  *
  *   2026-12-23T130000Z.stream                                          its metadata
  *   2026-12-23T130000Z.88121-88190.2026-12-23T130012.345Z.jsonl.gz     revisions, last time
@@ -112,8 +113,8 @@ export function hasBegun({ metadata, files }: Series): boolean {
 }
 
 /**
- * Whether the series can map times to revisions. It cannot until it is known whether the cluster
- * was already past the starting revision.
+ * Whether the series can map times to revisions. That is possible only once the stream has learned
+ * whether the cluster was already past the starting revision when the series began.
  */
 export function hasTimes(series: Series): boolean {
   const { firstRevision, startedAt, completeAt } = series.metadata;

@@ -67,7 +67,9 @@ export type RestoreResult = {
   readonly bumpedRevision?: number;
   /** Known only when the snapshot alone, or one prefix, was restored. */
   readonly keys?: number;
-  /** The defaults that the data's cluster started with (base/reports/protections.ts). */
+  /**
+   * The protective defaults that the backed-up cluster started with (base/reports/protections.ts).
+   */
   readonly protections?: string | undefined;
   readonly warning?: string | undefined;
   /** Set if the newest data of one history was restored, but another history has later data. */
@@ -94,9 +96,9 @@ export function writeResult(
 }
 
 /**
- * Adapts an error for the operator, which shows it to the author of a manifest, who has fields
- * instead of flags. The operator's trial restore ends at once on the exit code for bad arguments.
- * After any other code it is retried for minutes.
+ * Rewords an error for the operator. The author of a manifest will read it, so it names the
+ * manifest's fields instead of flags. The operator's trial restore ends at once on the exit code
+ * for bad arguments. After any other code the trial is retried for minutes.
  */
 export function refusalFor(call: Call, error: unknown): unknown {
   if (error instanceof EmptyDestination)

@@ -76,8 +76,9 @@ export const limits = Object.freeze({
     /** The number of jobs that may wait for time, and for memory. Each takes about a kilobyte. */
     waitingMax: 20_000,
     /**
-     * `memberBytes` is a member's memory without any client. The other two are the least capacity
-     * of the memory account, and its capacity without a memory limit.
+     * `memberBytes` is a member's memory without any client. The memory account
+     * (scheduling/memory-account.ts) counts the memory that clients hold. `capacityBytesMin` is its
+     * least capacity, and `unlimitedBytes` is its capacity without a memory limit.
      */
     memberBytes: 80 * 1024 * 1024,
     capacityBytesMin: 8 * 1024 * 1024,
@@ -93,7 +94,8 @@ export const limits = Object.freeze({
     smallBytes: 4 * 1024,
     /**
      * How many long responses are built at once. Each holds its partial result and a pinned view.
-     * The higher bounds are for a connection, and a host, that has no response being built.
+     * The higher bounds apply if no response is being built yet for the connection, or for the
+     * client's host.
      */
     buildsMax: Object.freeze({ any: 4, firstOfConnection: 8, firstOfHost: 16 }),
     /** While work waits for memory, a response that is not read for this long may be ended. */
@@ -146,7 +148,7 @@ export const limits = Object.freeze({
     /** Tasks that take turns on one thread. */
     slotsMax: 4,
     /**
-     * The memory of one thread (heap, code and kept pages), and the share of the memory account
+     * The memory of one thread (heap, code and cached pages), and the share of the memory account
      * that all threads together may take.
      */
     bytes: 24 * 1024 * 1024,
@@ -201,13 +203,13 @@ export const limits = Object.freeze({
   /** Committed entries applied in one transaction: about ten milliseconds of the event loop. */
   raftApplyEntriesMax: 1_000,
   raftApplyBytesMax: 4_194_304,
-  /** A batch ends early with the entry that brings it to this many keys changed or visited. */
+  /** A batch of applied entries ends early once it has changed or visited this many keys. */
   applyChangesMax: 3_000,
   /** An entry that may visit more keys is applied in slices of this size. */
   applySliceKeysMax: 1_000,
   /**
-   * The number of responses that may be read after their entries were applied. Beyond it, an entry
-   * reads its response while it is applied.
+   * The number of responses that may be read after their entries were applied. Beyond that number,
+   * a response is read while its entry is applied.
    */
   lateAnswersMax: 64,
   /** Entries prefetched and applied at a time while pages have to be read from disk. */
@@ -223,7 +225,7 @@ export const limits = Object.freeze({
   snapshotHoldEntriesMax: 200_000,
   /** Applied entries kept in memory for slow followers; one further behind gets a snapshot. */
   logBytesMax: 64 * 1024 * 1024,
-  /** Replaces `logBytesMax` for such a follower. */
+  /** Replaces `logBytesMax` while entries are kept for a follower that is catching up. */
   snapshotHoldBytesMax: 256 * 1024 * 1024,
   /**
    * How long etcd keeps the log after it has sent a snapshot. Here that time starts again for as
@@ -402,9 +404,12 @@ export const limits = Object.freeze({
    * (etcd's size).
    */
   peerStreamQueueMax: 4_096,
-  /** Messages waiting for POST /raft to one peer (etcd's size); as many again with entries. */
+  /**
+   * Messages waiting for POST /raft to one peer (etcd's size). Messages that carry entries have a
+   * second queue of this size.
+   */
   peerPipelineQueueMax: 64,
-  /** POST /raft requests under way to one peer (etcd's number); as many again with entries. */
+  /** POST /raft requests under way to one peer (etcd's number), for each of the two queues. */
   peerPipelineWorkers: 4,
   /** Bytes of entries that may wait for one stream; further messages are dropped. */
   peerStreamUnsentBytesMax: 64 * 1024 * 1024,
@@ -447,8 +452,8 @@ export const limits = Object.freeze({
   /** etcd's `--max-wals`: obsolete segments kept for inspection. */
   walSegmentsKeptDefault: 5,
   /**
-   * How many zeros are written per fsync when a segment is preallocated, unless appends outrun the
-   * zeros. An append may have to wait for one such step.
+   * How many zeros are written per fsync when a segment is preallocated, unless the preallocation
+   * has fallen behind. An append may have to wait for one such step.
    */
   walFillStepBytes: 512 * 1024,
   /**
@@ -554,7 +559,7 @@ export const limits = Object.freeze({
   http2UnreadBytesMax: 64 * 1024 * 1024,
   /**
    * The response of a write cannot wait for memory. While the memory account is full, such a
-   * response is dropped if its connection already has this many bytes of them unread.
+   * response is dropped if its connection already has this many bytes of unread responses.
    */
   http2UnreadAnswersBytes: 4 * 1024 * 1024,
   /** Bytes queued on one stream before its writer gets backpressure. */

@@ -17,7 +17,10 @@ export interface ControlledMemory {
   /** The part of a sample that costs next to nothing. */
   activity(): Activity;
   perform(action: MemoryAction): void;
-  /** Sets V8's flags. V8 rejects cached code after that, so the program must be loaded. */
+  /**
+   * Sets V8's flags. V8 rejects cached code after that, so call this only once all of the program
+   * has been loaded.
+   */
   tuneCollector(): void;
 }
 

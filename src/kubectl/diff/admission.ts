@@ -1,4 +1,7 @@
-/** Asks the API server whether it would admit the objects of a forecast. It stores none. */
+/**
+ * Asks the API server whether it would admit the objects that the operator would write for a
+ * manifest (forecast.ts). All requests are dry runs, so nothing is stored.
+ */
 
 import type { KubernetesObject, V1SelfSubjectAccessReview } from '@kubernetes/client-node';
 import { messageOf } from '../../base/text/error-text.ts';

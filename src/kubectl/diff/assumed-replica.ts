@@ -1,6 +1,7 @@
 /**
- * A replica's role and follower in a forecast, starting from the status. Its source is assumed to
- * answer and to have equal data.
+ * Simulates a replica cluster for a forecast (forecast.ts): its role, and its follower, which is
+ * the process that replays the source cluster's changes. The simulation starts from the
+ * EtcdCluster's status. The source is assumed to answer and to have the same data.
  */
 
 import { replicaStatusOf } from '../../operator/api/cluster/replica.ts';

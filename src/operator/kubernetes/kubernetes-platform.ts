@@ -41,7 +41,7 @@ import { memberTargets, observeObjects } from './observe-kubernetes.ts';
 import { OtherWriters, secondOperator } from './other-writers.ts';
 import { isWorthWriting, type StoredStatus, writeStatus } from './status-writer.ts';
 
-/** What the platforms of one namespace share. */
+/** Each cluster has its own KubernetesPlatform. The clusters of one namespace share these parts. */
 export type KubernetesParts = {
   readonly client: NamespacedClient;
   readonly copyClient?: CopyClient;
@@ -128,8 +128,8 @@ export class KubernetesPlatform implements Platform {
         (await claimStrayVolumes(reader, [...found.statefulSets, ...found.volumeClaims]));
       if (blocker !== undefined) return blocker;
     }
-    // The snapshot is taken now, because a later snapshot could lack objects that were not looked
-    // up.
+    // Read the caches now, right after `findMissing`. An object that left the caches later would
+    // count as missing without having been looked up at the API server.
     const snapshot = this.snapshot(cluster, []);
     const policies = caches.foreignPoliciesIn(cluster.metadata.namespace);
     const isPlacementUnread = caches.awaitsNodes || this.#affinities.hasUnread;

@@ -5,7 +5,7 @@ import { Channel, keepAliveMsMin } from '../../client/channel.ts';
 import { isSameTls, type TlsCredentials } from './member-credentials.ts';
 
 /**
- * As long as a member waits for the answer to its own ping, so that a busy member is not cut off.
+ * This equals a member's timeout for its own pings, so that a busy member is not cut off.
  */
 const PING_TIMEOUT_MS = 20_000;
 

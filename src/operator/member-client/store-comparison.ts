@@ -15,7 +15,8 @@ type Asked = { readonly memberName: string; readonly client: MemberClient };
 /**
  * Finds the store that differs after a CORRUPT alarm. The alarm may name the wrong member or none,
  * because comparing two stores cannot show which is right; a quorum of equal stores can. The
- * comparison runs beside the passes and is repeated when the members change.
+ * comparison runs in the background, so that no reconcile pass waits for it, and is repeated when
+ * the members change.
  */
 export class StoreComparison {
   #found: ReadonlyMap<bigint, Store> = new Map();
@@ -41,8 +42,8 @@ export class StoreComparison {
       this.#isUnderWay = true;
       void compare(members, voters)
         .then((found) => {
-          // Without a new verdict the last verdict stands. While a member has none, each pass tries
-          // again.
+          // Without a new verdict the last verdict stands. While a voter has no verdict and no
+          // store is known to differ, each pass compares again.
           if (found.size > 0) this.#found = found;
           const isDecided = found.size === voters.length || [...found.values()].includes('alone');
           this.#compared = isDecided ? key : '';

@@ -18,7 +18,7 @@ const fields = new Slab();
  */
 export class SharedEvent<Run> {
   readonly change: WatchedChange;
-  /** The run that holds only this event; managed by EventRun. */
+  /** The `EventRun` (a watcher's events in one batch) of only this event. event-run.ts sets it. */
   alone: Run | undefined;
   readonly #store: Pick<WatchStore, 'previousKeyValue'>;
   #plain: Uint8Array | undefined;

@@ -28,8 +28,8 @@ type Outcome = 'ok' | 'denied' | 'failed' | 'unknown';
 type AuditEntry = { readonly outcome: Outcome; readonly [field: string]: unknown };
 
 /**
- * The limits of a line's `keys`. Further operations are only counted. The line of a change lists up
- * to twice as many operations as a transaction may have by default.
+ * The limits of the `keys` field in an audit entry. Further operations are only counted. For a
+ * change, the limit is twice the default of `--max-txn-ops`.
  */
 const changeBounds = { operationsMax: 256, bytesMax: 32 * 1024 };
 const rejectionBounds = { operationsMax: 16, bytesMax: 2 * 1024 };
@@ -197,8 +197,8 @@ function outcomeOf({ error, method }: EndedCall): Outcome {
   const isDenied =
     isEtcdError(error, 'PermissionDenied', 'UserEmpty', 'InvalidAuthToken', 'AuthOldRevision') ||
     isEtcdError(error, 'AuthFailed', 'NoPasswordUser') ||
-    // If the request does not name an existing user, the missing user is the sender, whose name
-    // came from a certificate.
+    // In most User methods, UserNotFound is about the user that the request names. In all other
+    // methods it is about the caller, whose name came from a certificate.
     (isEtcdError(error, 'UserNotFound') && !/^User(?!Add|List)/.test(method));
   if (isDenied) return 'denied';
   const hasCode = error instanceof EtcdError || error instanceof StatusError;

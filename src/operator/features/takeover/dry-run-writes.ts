@@ -1,4 +1,7 @@
-/** The writes that a planned takeover will make to the objects around the members, for a dry run. */
+/**
+ * Lists the writes that a planned takeover will make to the old cluster's Kubernetes objects, such
+ * as its StatefulSet, so that they can be tried in a dry run.
+ */
 
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import { clusterStatus, type EtcdClusterStatus } from '../../api/etcd-cluster.ts';

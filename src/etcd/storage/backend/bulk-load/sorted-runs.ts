@@ -36,7 +36,7 @@ type Run = { readonly root: TreeRoot; readonly filter: KeyFilter };
 /** `age` is 0 for the newest run. */
 type Source = { readonly cursor: FileCursor; readonly age: number };
 
-/** A value in a run follows this byte. A deleted key's value is empty. */
+/** In a run, each value is prefixed with this byte, so that an empty value can mean a deletion. */
 const presentMark = Uint8Array.of(1);
 const noTables = { depth: 0, branchPages: 0, leafPages: 0, overflowPages: 0, entries: 0 };
 const scratchPage = Buffer.alloc(pageBytes);
@@ -104,7 +104,7 @@ export class SortedRuns {
    * Passes each key's newest entry to `add`, in key order, and yields after every `stepEntries`.
    */
   *merge(bucket: Bucket, add: AddEntry, stepEntries: number): Iterable<void> {
-    /** The lowest key is last, and among equal keys the newest. */
+    /** Sorted so that the lowest key is last. Among equal keys, the newest run is last. */
     const sources: Source[] = [];
     for (const [age, { root }] of (this.#runs.get(bucket) ?? []).entries()) {
       advance(sources, { cursor: new FileCursor(this.#tables, root), age });

@@ -49,9 +49,11 @@ const layersMax = 64;
  * so holds whole transactions. No acknowledged write is lost: a start goes back to the checkpoint
  * and replays the log from its applied index (docs/adr/0003-durability.md and 0013).
  *
- * Before a long write, everything pending goes into one whole commit. The long write then reaches
- * the store in partial commits, which are never checkpointed. So a crash during a long write is
- * like any other crash between two checkpoints.
+ * A long write is one transaction that may be larger than memory (`LongWrite`). A commit is whole
+ * if it leaves the store with complete transactions only, and partial otherwise. Before a long
+ * write, everything pending goes into one whole commit. The long write then reaches the store in
+ * partial commits, which are never checkpointed. So a crash during a long write is like any other
+ * crash between two checkpoints.
  */
 export class WriteBehindBackend implements FileBackend {
   readonly #below: CommittingBackend & FileBackend;
@@ -87,7 +89,8 @@ export class WriteBehindBackend implements FileBackend {
     // lmdb holds a copy of each changed page in memory, and every key may be on its own page.
     this.#partChangesMax = memoryShare(partChangesMax, 1 / 16 / pageBytes, memoryBytes);
     this.#backlogBytes = memoryShare(limits.pendingBacklogBytesMax, 1 / 32, memoryBytes);
-    // While a checkpoint is paced, writes fill most of the backlog before each commit frees it.
+    // The pool holds the whole backlog. While a checkpoint writes to a slow disk in portions,
+    // commits are rare, and pending writes fill most of the backlog between them.
     const pool = new ChunkPool(this.#backlogBytes / chunkBytes);
     const cacheBytes = memoryShare(limits.readCacheBytesMax, 1 / 32, memoryBytes);
     const lookupsMin = limits.readCacheLookupsMin;
@@ -147,7 +150,7 @@ export class WriteBehindBackend implements FileBackend {
         wake();
         this.#afterWrite();
       },
-      // Readers keep the state before it until the member has stopped.
+      // Readers keep seeing the state before the long write until the member has stopped.
       fail: (error) => {
         this.#failure ??= error;
         wake();
@@ -367,8 +370,9 @@ export class WriteBehindBackend implements FileBackend {
 }
 
 /**
- * A commit does not change the layers that a pinned view merges. So the view asks the lane for a
- * commit only once, however many slices read from it.
+ * A range that has to merge pending writes makes the lane's commit due (`noteMerged`). A pinned
+ * view reports that only once, however many ranges read from it, because a commit does not change
+ * the view's layers.
  */
 function frozenView(lane: Lane): LaneView {
   let hasMerged = false;
