@@ -96,7 +96,9 @@ export function hashBytes(bytes: Uint8Array, start = 0, end = bytes.length): num
   return hash ^ (hash >>> 13);
 }
 
-/** Allocates unpooled memory without zeroing it. The caller must overwrite every byte it exposes. */
+/**
+ * Allocates unpooled memory without zeroing it. The caller must overwrite every byte it exposes.
+ */
 export function uninitializedBytes(length: number): Uint8Array {
   const { buffer, byteOffset } = Buffer.allocUnsafeSlow(length);
   return new Uint8Array(buffer, byteOffset, length);

@@ -8,7 +8,9 @@ export interface Clock {
   after(ms: number, signal?: AbortSignal): Promise<void>;
   /** Aborts with a TimeoutError after `ms`. Does not keep the process alive. */
   timeout(ms: number): AbortSignal;
-  /** Calls `run` every `ms` until the returned function is called. Does not keep the process alive. */
+  /**
+   * Calls `run` every `ms` until the returned function is called. Does not keep the process alive.
+   */
   every(ms: number, run: () => void): () => void;
 }
 

@@ -15,7 +15,9 @@ export const plainRandom: Random = {
   below: (limit) => Math.floor(Math.random() * limit),
 };
 
-/** Mulberry32: small, fast and the same on every machine. For simulation and tests, not for secrets. */
+/**
+ * Mulberry32: small, fast and the same on every machine. For simulation and tests, not for secrets.
+ */
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0;
   return {

@@ -40,7 +40,9 @@ export function memberEndpoints(
   });
 }
 
-/** Go dials this machine for `:2379`, takes brackets around any host, and a sign before the port. */
+/**
+ * Go dials this machine for `:2379`, takes brackets around any host, and a sign before the port.
+ */
 function dialed(address: string): string {
   const [, inBrackets, bare, port] = /^(?:\[([^\]]*)\]|([^:[\]]*)):\+?(\d+)$/.exec(address) ?? [];
   if (port === undefined) return address;

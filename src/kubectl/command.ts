@@ -17,14 +17,20 @@ export type Kubernetes = {
     onError: (why: string) => void,
     namespace?: string,
   ) => Promise<string>;
-  /** Runs a command, by default in a member's container. Resolves to its output, or rejects with its error. */
+  /**
+   * Runs a command, by default in a member's container. Resolves to its output, or rejects with its
+   * error.
+   */
   readonly exec: (
     pod: string,
     command: readonly string[],
     input: string,
     options?: { readonly container: string; readonly timeoutMs: number },
   ) => Promise<string>;
-  /** Runs a command whose output is too large to hold, and throws if it fails; absent without kubectl. */
+  /**
+   * Runs a command whose output is too large to hold, and throws if it fails; absent without
+   * kubectl.
+   */
   readonly execStream?: (
     pod: string,
     command: readonly string[],

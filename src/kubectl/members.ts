@@ -1,4 +1,6 @@
-/** Connects to members as root, through the API server. Credentials stay in this process's memory. */
+/**
+ * Connects to members as root, through the API server. Credentials stay in this process's memory.
+ */
 
 import { type ClientTls, grpcTlsContext } from '../base/net/grpc-client.ts';
 import { ownUserAgent } from '../base/reports/client-summary.ts';
@@ -26,7 +28,9 @@ export type RunningMember = MemberStatus & { readonly url: string; readonly isRe
 
 export type Members = Omit<FoundCluster, 'endpoints'> & {
   readonly running: readonly RunningMember[];
-  /** Why the tunnel to a member has failed, by its name. The etcd client sees only a closed port. */
+  /**
+   * Why the tunnel to a member has failed, by its name. The etcd client sees only a closed port.
+   */
   readonly failures: ReadonlyMap<string, string>;
 };
 
@@ -109,7 +113,9 @@ export function connectionTo(
 
 export type MemberRpc = <Q, R>(method: Method<Q, R>, request: NoInfer<Q>) => Promise<R>;
 
-/** Logs in at one member. Its connection lasts as long as the program; `limitMs` bounds each call. */
+/**
+ * Logs in at one member. Its connection lasts as long as the program; `limitMs` bounds each call.
+ */
 export async function logIn(
   { clock }: CommandContext,
   members: Members,

@@ -1,4 +1,7 @@
-/** A few seeds for `make test`; the files simulation.seeds.test.ts have the rest. A run throws its finding. */
+/**
+ * A few seeds for `make test`; the files simulation.seeds.test.ts have the rest. A run throws its
+ * finding.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runSeed } from '../../test/sim/operator/run.ts';

@@ -1,4 +1,6 @@
-/** Fixed seeds of the operator's simulation (test/sim/operator/run.ts). A failure names its seed. */
+/**
+ * Fixed seeds of the operator's simulation (test/sim/operator/run.ts). A failure names its seed.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { misjudging, misled, without } from '../../test/sim/operator/planted-faults.ts';

@@ -23,7 +23,9 @@ export type Sides = {
   readonly say: (line: string) => void;
 };
 
-/** A command cannot do what was asked. The reason is for programs, and the message says what to do. */
+/**
+ * A command cannot do what was asked. The reason is for programs, and the message says what to do.
+ */
 export class Refusal extends Failure {
   readonly reason: string;
 

@@ -73,7 +73,9 @@ export class Claim {
     await this.#store.remove(this.#name + claimSuffix).catch(failed);
   }
 
-  /** Ends a failed save. If its files cannot be removed, the claim stays for the next save to see. */
+  /**
+   * Ends a failed save. If its files cannot be removed, the claim stays for the next save to see.
+   */
   async abandon(): Promise<void> {
     this.#stopRenewing();
     await removeBackup(this.#store, this.#name).then(

@@ -96,7 +96,9 @@ export function joined(spans: readonly Span[]): readonly Span[] {
   return whole;
 }
 
-/** The time and revision up to which the series was stored, whether or not files were lost since. */
+/**
+ * The time and revision up to which the series was stored, whether or not files were lost since.
+ */
 export function endOf({ metadata, files }: Series): {
   readonly atMs: number;
   readonly revision: number;

@@ -1,4 +1,6 @@
-/** The keys under a prefix at one revision, page by page, and the lines that an export has for them. */
+/**
+ * The keys under a prefix at one revision, page by page, and the lines that an export has for them.
+ */
 import { afterKey, prefixEnd } from '../../base/bytes.ts';
 import { CallError, received } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';

@@ -5,7 +5,9 @@ import { humanBytes } from '../../base/text/human-bytes.ts';
 import { exitCodes, Failure } from '../../command-support/failure.ts';
 import type { LaterHistory } from '../../etcd/db/restore/later-history.ts';
 
-/** What the store keeps beside a change's key and value: its revisions, and its place in the tree. */
+/**
+ * What the store keeps beside a change's key and value: its revisions, and its place in the tree.
+ */
 const changeOverheadBytes = 100;
 
 export class NoSpace extends Failure {

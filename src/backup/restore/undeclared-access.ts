@@ -47,7 +47,9 @@ export function withoutUndeclared(
   };
 }
 
-/** A user that was deleted and declared again stays, but its earlier certificates must not return. */
+/**
+ * A user that was deleted and declared again stays, but its earlier certificates must not return.
+ */
 function withRevocations(roles: readonly Role[], revocations: readonly Revocation[]) {
   if (revocations.length === 0) return roles;
   const list = roles.find(({ name }) => utf8Text(name) === userRecordRole);

@@ -39,7 +39,9 @@ export type MemberProbe = {
   readonly origins: readonly OriginResponse[];
   /** Set if this member has an origin, but some other member did not answer. */
   readonly lacksOrigins: boolean;
-  /** Whether the member has the backup's keys; undefined if a compaction prevents the comparison. */
+  /**
+   * Whether the member has the backup's keys; undefined if a compaction prevents the comparison.
+   */
   hasHash(metadata: BackupMetadata): Promise<boolean | undefined>;
 };
 
@@ -196,7 +198,9 @@ async function originsOfOthers(source: Source, others: readonly MemberView[], me
   return { answers, isAnySilent };
 }
 
-/** Undefined for a server that lacks the call, such as Go etcd, and for callers who are not root. */
+/**
+ * Undefined for a server that lacks the call, such as Go etcd, and for callers who are not root.
+ */
 async function originAt(
   connection: Connection,
   deadline: number,

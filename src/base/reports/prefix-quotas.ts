@@ -17,7 +17,9 @@ export const prefixQuotasMax = 1_000;
  */
 export const quotaPrefixBytesMax = 256;
 
-/** A live key counts with its stored KeyValue and this much more, so that tiny keys are not free. */
+/**
+ * A live key counts with its stored KeyValue and this much more, so that tiny keys are not free.
+ */
 export const quotaBytesPerKey = 64;
 
 /**

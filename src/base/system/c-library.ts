@@ -104,7 +104,9 @@ function mayBeFiltered(): boolean {
   return status === undefined || /^Seccomp:\s+[^0\s]/m.test(status);
 }
 
-/** The child inherits the filter. It first turns off PR_SET_DUMPABLE, to die without a core dump. */
+/**
+ * The child inherits the filter. It first turns off PR_SET_DUMPABLE, to die without a core dump.
+ */
 function tryInChild(): Promise<{ readonly passed: readonly string[]; readonly failure: string }> {
   const wanted = {
     ...Object.fromEntries(Object.entries(signatures).filter(([name]) => name in trials)),

@@ -17,6 +17,8 @@ export type Boot = {
   readonly isRestart: boolean;
   /** True if only the peers can tell whether this member ran before; see first-start-check.ts. */
   readonly hasSeenNoLeader: boolean;
-  /** The first revision of the cluster being joined, and later this member's; see first-revision.ts. */
+  /**
+   * The first revision of the cluster being joined, and later this member's; see first-revision.ts.
+   */
   readonly firstRevision?: number | undefined;
 };

@@ -11,7 +11,10 @@ export type { Caller } from './caller.ts';
 
 /** What a service gets back for a request that went through the log. */
 export type Answer = {
-  /** The encoded response message without its header (field 1); the API layer puts the header in front. */
+  /**
+   * The encoded response message without its header (field 1); the API layer puts the header in
+   * front.
+   */
   readonly body: Uint8Array;
   /** The store's revision for the header. */
   readonly revision: number;
@@ -109,13 +112,22 @@ export interface Consensus {
     caller: Caller<Answer>,
     decoded?: DecodedRequest,
   ): void;
-  /** A linearizable read barrier (ReadIndex): after it, local reads include every write acknowledged before the call. */
+  /**
+   * A linearizable read barrier (ReadIndex): after it, local reads include every write acknowledged
+   * before the call.
+   */
   readBarrier(signal?: AbortSignal): Promise<void>;
   /** Like `readBarrier`, but reports to `caller`; immediate rejections are thrown. */
   readBarrierFor(caller: Caller<void>): void;
-  /** Proposes one membership change and waits until it is applied here; resolves with the new member list. */
+  /**
+   * Proposes one membership change and waits until it is applied here; resolves with the new member
+   * list.
+   */
   proposeConfChange(change: ConfChangeInit, signal?: AbortSignal): Promise<readonly Member[]>;
-  /** Moves leadership; resolves when the target leads. Throws NotLeader, BadLeaderTransferee, TimeoutLeaderTransfer. */
+  /**
+   * Moves leadership; resolves when the target leads. Throws NotLeader, BadLeaderTransferee,
+   * TimeoutLeaderTransfer.
+   */
   transferLeadership(target: bigint, signal?: AbortSignal): Promise<void>;
   forgetLeader(request: ForgetLeaderRequest): ForgetLeaderOutcome;
   /**
@@ -129,7 +141,10 @@ export interface Consensus {
    * Confirms that this member leads. False if another member leads or no quorum answers in time.
    */
   ensureLeadership(signal?: AbortSignal): Promise<boolean>;
-  /** Progress of a member as the leader sees it; undefined when this member does not lead or does not know it. */
+  /**
+   * Progress of a member as the leader sees it; undefined when this member does not lead or does
+   * not know it.
+   */
   matchIndexOf(member: bigint): number | undefined;
   /** The peers that have been silent for `ms`: a follower's leader, or a leader's followers. */
   missedPeers(ms: number): readonly bigint[];

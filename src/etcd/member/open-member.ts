@@ -51,7 +51,9 @@ export type OpenedMember = {
   readonly contention: Contention;
 };
 
-/** Locks the data directory, opens the state and the WAL, and checks that they are this member's. */
+/**
+ * Locks the data directory, opens the state and the WAL, and checks that they are this member's.
+ */
 export async function openMember(
   config: Config,
   log: Log,

@@ -7,7 +7,9 @@ import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { PeerDialer } from '../consensus/peer/peer-dialer.ts';
 import { OtherVoters } from './other-voters.ts';
 
-/** Member 1 of cluster 7 asks member 2, which gives this answer at `/serving`, and `read` elsewhere. */
+/**
+ * Member 1 of cluster 7 asks member 2, which gives this answer at `/serving`, and `read` elsewhere.
+ */
 async function ask(t: TestContext, status: number, body: string, read = { status: 200, id: '7' }) {
   const server = createServer(({ url }, response) => {
     if (url === '/serving') response.writeHead(status).end(body);

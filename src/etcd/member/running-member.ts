@@ -205,7 +205,9 @@ export class RunningMember implements Participant {
     void this.#takePart();
   }
 
-  /** A member with a fresh log stays out of raft until its peers confirm that it never ran before. */
+  /**
+   * A member with a fresh log stays out of raft until its peers confirm that it never ran before.
+   */
   async #takePart(): Promise<void> {
     const { gate, clock, replicatedLog } = this;
     const { boot, dir, security } = this.#opened;

@@ -283,7 +283,9 @@ async function defragment({ config, state }: ServiceParts, serving: ServingStatu
   }
 }
 
-/** As in etcd, a read waits while a snapshot loads; unlike there, not beyond the request timeout. */
+/**
+ * As in etcd, a read waits while a snapshot loads; unlike there, not beyond the request timeout.
+ */
 async function loaded({ state, clock, config }: ServiceParts): Promise<void> {
   const over = new AbortController();
   const late = clock.after(requestTimeoutMs(config), over.signal).then(() => {

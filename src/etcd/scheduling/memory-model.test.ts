@@ -1,4 +1,6 @@
-/** Many clients use one account at random, while a plain list of what they hold checks its rules. */
+/**
+ * Many clients use one account at random, while a plain list of what they hold checks its rules.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';

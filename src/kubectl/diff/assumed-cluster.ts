@@ -25,7 +25,9 @@ import { addedTolerations, nextPod } from './assumed-pods.ts';
 import { AssumedReplica } from './assumed-replica.ts';
 import { newVolume, withVolumeChange } from './assumed-volumes.ts';
 
-/** The API server refuses the operator's write, or admits a StatefulSet and then refuses its pod. */
+/**
+ * The API server refuses the operator's write, or admits a StatefulSet and then refuses its pod.
+ */
 export type Refusal = { readonly of: 'write' | 'pod'; readonly why: string };
 
 const uidPrefix = 'assumed-';

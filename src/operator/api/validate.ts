@@ -1,4 +1,6 @@
-/** Reads a value by its schema as an API server would: prune, default, validate, apply the rules. */
+/**
+ * Reads a value by its schema as an API server would: prune, default, validate, apply the rules.
+ */
 import * as z from 'zod';
 import { oversizeReason } from './oversize.ts';
 import { type Checks, checksOf, type Parsed, type Report, type Severity } from './schema.ts';

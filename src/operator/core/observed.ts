@@ -84,7 +84,9 @@ export interface Observed extends ObservedPlacement {
   readonly trial?: ObservedTrial | undefined;
 }
 
-/** A member that the old StatefulSet runs. The operator may remove it, and never changes its pod. */
+/**
+ * A member that the old StatefulSet runs. The operator may remove it, and never changes its pod.
+ */
 export type ObservedOldMember = {
   readonly name: string;
   readonly peerUrl: string;

@@ -312,7 +312,9 @@ function memoryLimitOf(status: V1ContainerStatus | undefined): number | undefine
   return limit === undefined ? Infinity : quantityValue(limit);
 }
 
-/** Names a sidecar or injected container that keeps the member from starting or from being ready. */
+/**
+ * Names a sidecar or injected container that keeps the member from starting or from being ready.
+ */
 function holdingContainer({ status }: V1Pod, container: string): string | undefined {
   const { initContainerStatuses: first = [], containerStatuses: later = [] } = status ?? {};
   const own = later.find(({ name }) => name === container);

@@ -17,7 +17,9 @@ const HEADINGS = ['MEMBER', 'ROLE', 'PID', 'REVISION', 'TERM'];
 /** A narrow terminal keeps this many columns and the health. It drops the others from the right. */
 const COLUMNS_MIN = 2;
 
-/** On a terminal the table stays below the events; elsewhere it is printed when a member changed. */
+/**
+ * On a terminal the table stays below the events; elsewhere it is printed when a member changed.
+ */
 export function createDisplay(out: NodeJS.WriteStream): Display {
   let table = '';
   let shown: readonly string[] = [];

@@ -18,7 +18,9 @@ The data stays.
   --dir DIR   the directory given to "etcd-ts up" (default: .etcd-ts)
 `;
 
-/** Members have 8 s to hand over and end before they are killed: followers first, then the leader. */
+/**
+ * Members have 8 s to hand over and end before they are killed: followers first, then the leader.
+ */
 const STOP_MS_MAX = 60_000;
 const POLL_MS = 50;
 /** The longest wait between a run taking the lock and writing its first status. */

@@ -16,7 +16,9 @@ type Options = SupervisorOptions & { readonly dir: string; readonly program: rea
 /** No member can have this name, because it has no ordinal. */
 const name = 'follower';
 
-/** Runs a replica's follower as a process, in place of a Deployment. The next run starts it anew. */
+/**
+ * Runs a replica's follower as a process, in place of a Deployment. The next run starts it anew.
+ */
 export class LocalFollower {
   readonly #options: Options;
   readonly #folderOf: (secretName: string) => string;

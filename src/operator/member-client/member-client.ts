@@ -119,7 +119,10 @@ export class MemberClient {
     return expected === undefined ? undefined : foreignReason(expected, shown);
   }
 
-  /** Reports until the returned function is called or the stream ends; `onEnd` is called at most once. */
+  /**
+   * Reports until the returned function is called or the stream ends; `onEnd` is called at most
+   * once.
+   */
   observe(onReport: (report: ObserveResponse) => void, onEnd: (error: Error) => void): () => void {
     let cancel = (): void => {};
     let isCancelled = false;

@@ -48,7 +48,9 @@ test('an answer that is no whole list gives none', async (t) => {
     assert.equal(await peerListOf(await serving(t, () => text), undefined), undefined, text);
 });
 
-/** Observes a member that refuses the operator, which expects it in this cluster and at this URL. */
+/**
+ * Observes a member that refuses the operator, which expects it in this cluster and at this URL.
+ */
 async function lockedOut(t: TestContext, clusterId: bigint, peerUrl: string) {
   const asked: string[] = [];
   const address = await serving(t, (path) => {

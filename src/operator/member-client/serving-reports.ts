@@ -6,7 +6,9 @@ import type { MemberClient } from './member-client.ts';
 /** A member whose stream is open, with its last report. */
 type Reporting = { readonly member: Pick<MemberClient, 'read'>; readonly last: ObserveResponse };
 
-/** A member needs several reports within its election timeout, which has five heartbeats or more. */
+/**
+ * A member needs several reports within its election timeout, which has five heartbeats or more.
+ */
 const PAUSE = { heartbeats: 3, msMin: 100, msMax: 10_000 };
 
 /**
@@ -24,7 +26,9 @@ export class ServingReports {
     this.#reporting = reporting;
   }
 
-  /** Called when a member reports an outage. The reports end with the last such outage or stream. */
+  /**
+   * Called when a member reports an outage. The reports end with the last such outage or stream.
+   */
   wake(): void {
     if (!this.#isRunning) void this.#run();
   }

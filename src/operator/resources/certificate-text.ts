@@ -14,7 +14,9 @@ const block = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
  */
 export const CERTIFICATES_MAX = 512;
 
-/** Parses all certificates in a PEM text. Returns none if one is malformed or there are too many. */
+/**
+ * Parses all certificates in a PEM text. Returns none if one is malformed or there are too many.
+ */
 export const readCertificates = memoized(
   (pem: string) => pem,
   (pem): readonly X509Certificate[] => {

@@ -93,7 +93,9 @@ export class PrefixQuotas {
     this.check();
   }
 
-  /** Logs the thresholds that were crossed, and starts the scans that are due. Call it regularly. */
+  /**
+   * Logs the thresholds that were crossed, and starts the scans that are due. Call it regularly.
+   */
   check(): void {
     this.usage?.renewBounds();
     for (const count of this.usage?.counts ?? []) {

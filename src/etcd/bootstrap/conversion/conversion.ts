@@ -80,7 +80,9 @@ export async function convertEtcd(options: ConversionOptions): Promise<void> {
   tellWayBack(options, kept, taken);
 }
 
-/** Discards an unfinished conversion. No client saw its state, because `member.tmp` still exists. */
+/**
+ * Discards an unfinished conversion. No client saw its state, because `member.tmp` still exists.
+ */
 async function discard({ dir, disk }: ConversionOptions): Promise<void> {
   await disk.removeDir(dir.state);
   await disk.syncDir(join(dir.root, 'member'));

@@ -57,7 +57,9 @@ export async function checkEtcdBackupUnchanged(parts: Parts): Promise<void> {
   }
 }
 
-/** Whether etcd wrote to the kept files since the conversion; `older` means before our last write. */
+/**
+ * Whether etcd wrote to the kept files since the conversion; `older` means before our last write.
+ */
 async function useOf(parts: Parts, name: string): Promise<'none' | 'older' | 'newer'> {
   const { dir, disk } = parts;
   const member = join(dir.root, name, 'member');

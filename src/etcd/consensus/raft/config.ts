@@ -7,7 +7,9 @@ import type { InflightLimits } from './progress/inflights.ts';
 /** A member's fixed settings. Times are in ticks; the caller decides how long a tick is. */
 export type RaftConfig = InflightLimits & {
   readonly id: bigint;
-  /** Followers campaign after a random [electionTicks, 2 * electionTicks) ticks without a leader. */
+  /**
+   * Followers campaign after a random [electionTicks, 2 * electionTicks) ticks without a leader.
+   */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** Ask for votes without a new term first (dissertation section 9.6). */

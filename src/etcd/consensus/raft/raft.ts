@@ -250,7 +250,9 @@ export class Raft {
     return applyConfChange(this.#core, change);
   }
 
-  /** Drops entries up to `index`, which must be applied; followers that need them get a snapshot. */
+  /**
+   * Drops entries up to `index`, which must be applied; followers that need them get a snapshot.
+   */
   compactLog(index: number): void {
     this.#core.log.compact(index);
   }

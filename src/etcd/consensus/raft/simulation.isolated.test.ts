@@ -7,8 +7,8 @@ import {
 import { rounds } from '../../../../test/support/rounds.ts';
 
 /*
- * `RAFT_SEED=123 node --test src/etcd/consensus/raft/simulation.isolated.test.ts` runs one seed; `RAFT_SEEDS=5000`
- * that many from a fresh start.
+ * `RAFT_SEED=123 node --test src/etcd/consensus/raft/simulation.isolated.test.ts` runs one seed;
+ * `RAFT_SEEDS=5000` that many from a fresh start.
  */
 const single = process.env['RAFT_SEED'];
 const seedCount = Number(process.env['RAFT_SEEDS'] ?? rounds(40));

@@ -1,4 +1,6 @@
-/** Says which keys a salvage has changed, by comparing the damaged store's index with the new one. */
+/**
+ * Says which keys a salvage has changed, by comparing the damaged store's index with the new one.
+ */
 import { emptyBytes } from '../../../base/bytes.ts';
 import { IndexHead } from '../../state/mvcc/index-record.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';

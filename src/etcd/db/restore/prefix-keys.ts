@@ -1,4 +1,6 @@
-/** Finds the live keys of one prefix in a snapshot, which has its keys in the order of revisions. */
+/**
+ * Finds the live keys of one prefix in a snapshot, which has its keys in the order of revisions.
+ */
 import { placeUnder } from '../../../base/key-prefix.ts';
 import { keyOf } from '../../state/mvcc/key-value.ts';
 import { parseEtcdRevisionKey } from '../../state/mvcc/revision.ts';

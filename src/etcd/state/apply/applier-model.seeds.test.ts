@@ -364,7 +364,9 @@ void test('the applier matches the model on a write-behind backend', async () =>
   await backend.close();
 });
 
-/** Requests that depend on nothing but the generator, for runs that are compared with each other. */
+/**
+ * Requests that depend on nothing but the generator, for runs that are compared with each other.
+ */
 function script(seed: number, count: number): InternalRaftRequestInit[] {
   const generator = new Generator(seededRandom(seed));
   const model = new KvModel();

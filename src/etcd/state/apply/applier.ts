@@ -162,7 +162,9 @@ type Batch = {
 const quotaMarginBytes = 128 * 256;
 const noOwnRequest = (): undefined => undefined;
 
-/** The deterministic state machine behind the log: the same entries give the same state everywhere. */
+/**
+ * The deterministic state machine behind the log: the same entries give the same state everywhere.
+ */
 export class Applier {
   readonly #state: State;
   readonly #options: ApplierOptions;

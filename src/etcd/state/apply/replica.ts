@@ -82,7 +82,9 @@ function applyChange(
   write.budget.spend(1, key.length + value.length);
 }
 
-/** Whether each put gets the source's version and create revision, and each deletion finds its key. */
+/**
+ * Whether each put gets the source's version and create revision, and each deletion finds its key.
+ */
 function* fits({ write }: ApplyContext, { revision, changes }: Revision): Steps<boolean> {
   // A transaction with an open-ended range can change one key twice.
   const earlier = new Map<string, Change>();

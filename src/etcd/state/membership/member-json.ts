@@ -75,7 +75,9 @@ export function parseConfStateJson(text: string): ConfState {
   };
 }
 
-/** Go escapes what could end a script element, and the two separators that old JavaScript forbade. */
+/**
+ * Go escapes what could end a script element, and the two separators that old JavaScript forbade.
+ */
 function goJson(value: string | readonly string[]): string {
   return JSON.stringify(value).replace(
     /[<>&\u2028\u2029]/g,

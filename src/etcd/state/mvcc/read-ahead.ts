@@ -58,7 +58,9 @@ export class ReadAhead {
     });
   }
 
-  /** Prefetches a range's first keys and values. Returns how many can be read, and the time taken. */
+  /**
+   * Prefetches a range's first keys and values. Returns how many can be read, and the time taken.
+   */
   async query(
     query: Asked,
     keysMax: number = limits.slowReadKeysMax,
@@ -120,7 +122,9 @@ export class ReadAhead {
     await hint(this.#loadIndex(records.map(([, record]) => keyOf(keyValueOf(record)))));
   }
 
-  /** Prefetches what deleting these records touches: their pages, and a tombstone's index record. */
+  /**
+   * Prefetches what deleting these records touches: their pages, and a tombstone's index record.
+   */
   async obsolete(records: readonly ObsoleteRecord[]): Promise<void> {
     if (!this.isWorthwhile) return;
     const keyFor = ({ main, sub }: ObsoleteRecord): Uint8Array => historyKey(main, sub);

@@ -291,7 +291,9 @@ export class MvccStore {
     });
   }
 
-  /** All keys of a lease as of now, in byte order. Rejects with MemoryLimitError if they do not fit. */
+  /**
+   * All keys of a lease as of now, in byte order. Rejects with MemoryLimitError if they do not fit.
+   */
   async leaseKeys(lease: bigint, job: Job): Promise<Uint8Array[]> {
     this.#checkOpen();
     return await this.#reads.leaseKeys(lease, job);

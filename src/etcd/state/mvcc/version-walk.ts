@@ -9,7 +9,9 @@ import { historyKey, type Revision } from './revision.ts';
 export type Version = Revision & { readonly tombstone: boolean };
 
 const scratchHead = new IndexHead();
-/** A walk needs only the headers of the records on its way, so it neither copies nor caches them. */
+/**
+ * A walk needs only the headers of the records on its way, so it neither copies nor caches them.
+ */
 const scratchPlace = new ValueRef({ isOfScan: true, isRequired: true });
 
 /**

@@ -126,7 +126,9 @@ class WriteCheck {
     return this.#spans?.at(-1);
   }
 
-  /** Checks the keys that the request names, and leaves its ranges to `step`. Throws DamageError. */
+  /**
+   * Checks the keys that the request names, and leaves its ranges to `step`. Throws DamageError.
+   */
   begin(txn: ReadTxn, request: Request): void {
     const { put, deleteRange, leaseRevoke, replay } = request;
     if (put !== undefined) return this.#put(txn, put);

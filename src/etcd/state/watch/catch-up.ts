@@ -9,7 +9,9 @@ import type { Watcher } from './watcher.ts';
 import { WatcherGroup } from './watcher-group.ts';
 
 export type CatchUpLimits = {
-  /** Changes read from the history at once; a response therefore covers at most so many revisions. */
+  /**
+   * Changes read from the history at once; a response therefore covers at most so many revisions.
+   */
   readonly changesMax: number;
   /** The target size of one history read; large values reduce the number of changes read. */
   readonly bytesTarget: number;

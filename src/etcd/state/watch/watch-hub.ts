@@ -180,7 +180,10 @@ export class WatchHub {
     this.#fanOuts.wake();
   }
 
-  /** Follows a store that was restored from a snapshot, or bumped. Watchers resume from their positions. */
+  /**
+   * Follows a store that was restored from a snapshot, or bumped. Watchers resume from their
+   * positions.
+   */
   restored(store: WatchStore): void {
     const publishedBefore = this.#revision;
     this.#use(store);

@@ -51,6 +51,8 @@ export interface WatchStore {
     job: Job,
     use: (revision: WatchedRevision) => Promise<void>,
   ): Promise<void>;
-  /** The encoded KeyValue just before the change; undefined for a creation or when it is compacted. */
+  /**
+   * The encoded KeyValue just before the change; undefined for a creation or when it is compacted.
+   */
   previousKeyValue(change: WatchedChange): Uint8Array | undefined;
 }

@@ -436,7 +436,9 @@ export class WatchStream {
   }
 }
 
-/** etcd's range rules for watches: an empty key means the smallest key, `\0` as end means no end. */
+/**
+ * etcd's range rules for watches: an empty key means the smallest key, `\0` as end means no end.
+ */
 function watchTarget(key: Uint8Array, rangeEnd: Uint8Array): WatchTarget | undefined {
   const from = key.length === 0 ? Uint8Array.of(0) : key;
   if (rangeEnd.length === 0) return latin1Text(from);

@@ -54,7 +54,9 @@ class ModelStore implements WatchStore {
     return copy;
   }
 
-  /** Puts (a value) and deletes (undefined) as one revision; a delete of nothing changes nothing. */
+  /**
+   * Puts (a value) and deletes (undefined) as one revision; a delete of nothing changes nothing.
+   */
   apply(operations: readonly (readonly [string, string | undefined])[]): readonly ModelChange[] {
     const main = this.currentRevision + 1;
     const changes: ModelChange[] = [];

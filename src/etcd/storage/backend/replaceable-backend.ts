@@ -29,7 +29,9 @@ import { WriteJournal } from './write-journal.ts';
 export interface FileBackend extends Backend {
   /** False if an earlier release has written the file. A copy of the file gets checksums. */
   readonly hasChecksums?: boolean | undefined;
-  /** Checks the pages, checksums and sums of the latest commit. Reads and writes go on meanwhile. */
+  /**
+   * Checks the pages, checksums and sums of the latest commit. Reads and writes go on meanwhile.
+   */
   walk?(options: WalkOptions): Promise<void>;
   /** Lets reads go on after one has failed inside lmdb, which spoils their shared transaction. */
   replaceReader?(): void;

@@ -44,7 +44,9 @@ export class BboltFile {
     }
   }
 
-  /** Bytes in use, which is what a snapshot of the file would have; the file itself may be longer. */
+  /**
+   * Bytes in use, which is what a snapshot of the file would have; the file itself may be longer.
+   */
   get sizeBytes(): number {
     return this.#meta.highWater * this.#meta.pageBytes;
   }

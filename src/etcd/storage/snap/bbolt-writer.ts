@@ -298,7 +298,9 @@ class TreePacker {
   }
 }
 
-/** First key and page id of every page of one level, packed: a large file has millions of leaves. */
+/**
+ * First key and page id of every page of one level, packed: a large file has millions of leaves.
+ */
 class ChildList {
   #keys = Buffer.allocUnsafe(1024);
   readonly #ends: number[] = [];

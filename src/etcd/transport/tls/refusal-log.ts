@@ -13,7 +13,9 @@ type Told = { readonly atMs: number; untold: number };
 export class RefusalLog {
   readonly #log: Log;
   readonly #clock: Clock;
-  /** Keyed by a digest of message, address and reason, which a caller can make long. Oldest first. */
+  /**
+   * Keyed by a digest of message, address and reason, which a caller can make long. Oldest first.
+   */
   readonly #told = new Map<string, Told>();
 
   constructor(log: Log, clock: Clock = systemClock) {

@@ -60,7 +60,9 @@ export function needsRootLogin({ spec, status }: WithAuth): boolean {
   return spec.auth?.enabled === true || status?.auth?.rootSecret !== undefined;
 }
 
-/** Whether clients must authenticate once the spec is applied. Without `spec.auth`, nothing changes. */
+/**
+ * Whether clients must authenticate once the spec is applied. Without `spec.auth`, nothing changes.
+ */
 export function willRequireAuth({ spec, status }: WithAuth): boolean {
   return (spec.auth ?? status?.auth)?.enabled === true;
 }

@@ -75,7 +75,9 @@ export function stopAll(
   );
 }
 
-/** The next leader is a healthy, undamaged voter, preferably updated, with the most advanced log. */
+/**
+ * The next leader is a healthy, undamaged voter, preferably updated, with the most advanced log.
+ */
 export function planLeaderTransfer(
   state: ClusterState,
   leader: MemberState,

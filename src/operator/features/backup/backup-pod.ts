@@ -159,7 +159,9 @@ const leavingAtOnce = ['unreachable', 'not-ready'].map((state) => ({
   tolerationSeconds: 0,
 }));
 
-/** The pod for a Deployment. Its container restarts once this many probes of `/livez` have failed. */
+/**
+ * The pod for a Deployment. Its container restarts once this many probes of `/livez` have failed.
+ */
 export function withLiveness(pod: ReturnType<typeof backupPod>, failureThreshold: number) {
   const httpGet = { path: '/livez', port: streamStatusPort };
   const livenessProbe = { httpGet, periodSeconds: 10, timeoutSeconds: 5, failureThreshold };

@@ -27,7 +27,9 @@ const podless = unresponsiveStream({}, undefined, 0);
 const lastSuccessful = { name: 'b', time: isoSeconds(startMs), revision: 1, location: '' };
 const cluster = clusterOf({}, { status: { clusterID: 'c1', backup: { lastSuccessful } } });
 
-/** Streaming and BackupReady after each state, 25 minutes apart. Only the status is carried over. */
+/**
+ * Streaming and BackupReady after each state, 25 minutes apart. Only the status is carried over.
+ */
 function conditionsAfter(...states: readonly StreamState[]): readonly string[] {
   let status: EtcdBackupScheduleStatus | undefined;
   const schedule = () => readEtcdBackupSchedule({ metadata: { name: 'nightly' }, status });

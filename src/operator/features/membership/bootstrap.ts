@@ -126,7 +126,9 @@ function planBootstrap(input: PlanInput): StepOutcome {
   return act('Bootstrapping', [...actions, announce(input, founders)]);
 }
 
-/** Reports a restore past its timeout. It is not ended, because no other member serves meanwhile. */
+/**
+ * Reports a restore past its timeout. It is not ended, because no other member serves meanwhile.
+ */
 function lateRestore({ cluster, observed, nowMs }: PlanInput): string | undefined {
   const source = bootstrapSource(cluster);
   if (source === undefined) return undefined;

@@ -12,7 +12,9 @@ import { networkPolicy, subjects } from './network-policy.ts';
  */
 const RETRY_MS = 300_000;
 
-/** Creates the policies before any member, and deletes those that the manifest no longer asks for. */
+/**
+ * Creates the policies before any member, and deletes those that the manifest no longer asks for.
+ */
 export const ensureNetworkPolicy = subReconciler({ order: 'Network', goesFirst: true }, (input) => {
   const { cluster, observed } = input;
   const { operatorNamespace } = input.settings;

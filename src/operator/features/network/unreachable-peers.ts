@@ -9,7 +9,9 @@ import { hasQuorum, type MemberState, quorumOf, recordedVoters } from '../../cor
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import { ports } from '../../resources/names.ts';
 
-/** Longer than an election, and than the 30 s for which CoreDNS remembers that a name is missing. */
+/**
+ * Longer than an election, and than the 30 s for which CoreDNS remembers that a name is missing.
+ */
 const APART_MS = 40_000;
 
 export const unreachablePeers: Reporter = (input, _, soFar) => {

@@ -1,4 +1,7 @@
-/** Retained PersistentVolumes whose claims are gone, and the command that lets them be claimed again. */
+/**
+ * Retained PersistentVolumes whose claims are gone, and the command that lets them be claimed
+ * again.
+ */
 
 import type { V1PersistentVolume, V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import { isoSeconds } from '../../api/conditions.ts';

@@ -126,7 +126,10 @@ function withContents(name: string, contents: object) {
   return { metadata: { name, labels: { [labelKeys.cluster]: 'main' }, annotations } };
 }
 
-/** Carries out the plan's writes. Returns the claims to be adopted, or the commands that are offered. */
+/**
+ * Carries out the plan's writes. Returns the claims to be adopted, or the commands that are
+ * offered.
+ */
 function outcome(found: Partial<StrayVolumes>, cluster = main): readonly string[] {
   const claims = structuredClone([...(found.claims ?? [])]);
   for (;;) {

@@ -16,7 +16,9 @@ import { lacksRoom } from './spread.ts';
 const cause = 'NodeCordoned';
 const field = 'spec.placement.moveOffCordonedNodes';
 
-/** Cluster Autoscaler and Karpenter mark a node that they drain with a taint instead of a cordon. */
+/**
+ * Cluster Autoscaler and Karpenter mark a node that they drain with a taint instead of a cordon.
+ */
 const drainTaints = [cordonKey, 'ToBeDeletedByClusterAutoscaler', 'karpenter.sh/disrupted'];
 
 function isCordoned(input: PlanInput, node: ObservedNode): boolean {

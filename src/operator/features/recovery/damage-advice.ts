@@ -55,7 +55,9 @@ export function lastCopyAdvice(input: PlanInput): Cause | undefined {
   return { ...trouble, remedies: remediesFor(trouble, ...steps) };
 }
 
-/** Adds the steps of a salvage to the loss of all data, if a member cannot start on a damaged store. */
+/**
+ * Adds the steps of a salvage to the loss of all data, if a member cannot start on a damaged store.
+ */
 export function withSalvage(input: PlanInput, loss: Cause | undefined): Cause | undefined {
   const { cluster, state } = input;
   const [first, ...others] = state.members.filter(({ damage, volume }) => damage && volume);

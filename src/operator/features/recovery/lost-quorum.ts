@@ -122,7 +122,9 @@ function exitsAsRemoved({ pod, verdict }: MemberState): boolean {
   return verdict.cause === 'Crash' && pod !== undefined && exitsCleanly(pod);
 }
 
-/** Returns undefined if the member is silent or still follows a leader, because its log may change. */
+/**
+ * Returns undefined if the member is silent or still follows a leader, because its log may change.
+ */
 function logEndOf({ report, logEnd, old }: MemberState): LogEnd | undefined {
   if (report === undefined || report.leader !== 0n) return undefined;
   return old ? { term: 0, index: report.raftIndex } : logEnd;

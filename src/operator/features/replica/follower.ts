@@ -1,4 +1,6 @@
-/** Runs the follower while the cluster is a replica, and after its promotion to watch the source. */
+/**
+ * Runs the follower while the cluster is a replica, and after its promotion to watch the source.
+ */
 
 import { needsRootLogin, rootSecret } from '../../api/cluster/users.ts';
 import { event } from '../../core/action.ts';

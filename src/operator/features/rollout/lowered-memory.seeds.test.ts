@@ -10,7 +10,9 @@ import { readPod } from '../../kubernetes-client/read-objects.ts';
 
 const limit = (memory: string) => ({ limits: { memory } });
 
-/** The manifest asks for 1Gi. `resize` gives the pods what kubelet reports, and counts the restarts. */
+/**
+ * The manifest asks for 1Gi. `resize` gives the pods what kubelet reports, and counts the restarts.
+ */
 async function formed(spec: object = {}) {
   const world = new World(clusterOf({}), seededRandom(1));
   world.change({ podTemplate: { spec: { resources: limit('1Gi') } }, ...spec });

@@ -132,7 +132,9 @@ test('the simulation finds a rollout that overlooks a cordon', async () => {
   assert.match(world.violations.join(), /no node takes its next pod/);
 });
 
-/** A cluster whose StatefulSet controller is that of Kubernetes 1.35.2, and that loses its quorum. */
+/**
+ * A cluster whose StatefulSet controller is that of Kubernetes 1.35.2, and that loses its quorum.
+ */
 async function lostOnSparingController(): Promise<World> {
   const world = await formed(3);
   world.sparesUnreadyPods = true;

@@ -14,7 +14,9 @@ import {
 import type { KeptVolume, ObservedVolume } from '../../core/observed/storage.ts';
 import type { ObservedPod } from '../../core/observed.ts';
 
-/** Data and identity: volumes that are kept, emptied, lost or found again, and changes by others. */
+/**
+ * Data and identity: volumes that are kept, emptied, lost or found again, and changes by others.
+ */
 
 const three = clusterOf({ size: 3 }, formed);
 const healthy3 = { 'main-0': {}, 'main-1': {}, 'main-2': {} };

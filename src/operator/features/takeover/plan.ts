@@ -10,7 +10,9 @@ import { refusal } from './survey.ts';
 
 export type Plan = Omit<TakeoverStatus, 'phase' | 'since' | 'whatNext'>;
 
-/** Completes the survey with what the members say. It has a `source` once the takeover may begin. */
+/**
+ * Completes the survey with what the members say. It has a `source` once the takeover may begin.
+ */
 export function planOf(input: PlanInput): Plan {
   const { cluster, observed, state } = input;
   const { problem, survey, users } = observed.takeover ?? {};

@@ -28,7 +28,9 @@ import { mountOf } from './old-settings.ts';
 
 /** The progress of a confirmed takeover. Only its phase is stored; each pass derives the rest. */
 
-/** A pod of Bitnami's chart that restarts removes its member, and adds it again within this time. */
+/**
+ * A pod of Bitnami's chart that restarts removes its member, and adds it again within this time.
+ */
 const rejoinMsMax = 120_000;
 
 type Slot = {

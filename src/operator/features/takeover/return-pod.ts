@@ -138,7 +138,9 @@ function staleFiles({ source }: Progress, container: V1Container, old: OldMember
   };
 }
 
-/** Runs once for each member id: a second run would take away the data that the member got since. */
+/**
+ * Runs once for each member id: a second run would take away the data that the member got since.
+ */
 const setAside = `
 const fs = require('fs'), path = require('path');
 const { moves, writes, id } = JSON.parse(require('process').argv.at(-1));

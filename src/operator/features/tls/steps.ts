@@ -94,7 +94,9 @@ export const deliverCertificates = subReconciler({ order: 'Certificates' }, (inp
   return pauseUntil(input, deliveredMs, { reason, message: replacement }) ?? proceed;
 });
 
-/** A cluster with neither members nor certificates waits, because it must not start in cleartext. */
+/**
+ * A cluster with neither members nor certificates waits, because it must not start in cleartext.
+ */
 export const awaitCertificates = phaseRequester(
   { kind: 'Bootstrap', cause: 'Certificates', phase: 'Waiting' },
   { order: 'First' },

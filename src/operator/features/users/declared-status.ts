@@ -18,7 +18,10 @@ const asDeclared: AccessCondition = {
   message: 'etcd matches the declaration',
 };
 
-/** The status of an EtcdRole or EtcdUser whose cluster is being managed. `noLogin` is why a user cannot log in. */
+/**
+ * The status of an EtcdRole or EtcdUser whose cluster is being managed. `noLogin` is why a user
+ * cannot log in.
+ */
 export function declaredStatus(
   declared: Declared,
   access: ObservedAccess,

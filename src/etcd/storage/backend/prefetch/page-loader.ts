@@ -10,7 +10,9 @@ export interface PageCache {
   missing(run: PageRun): PageRun | undefined;
   /** Starts to read the run, and does not wait. */
   start(run: PageRun): void;
-  /** Resolves when the run has been read. It occupies a thread of Node's pool, and never rejects. */
+  /**
+   * Resolves when the run has been read. It occupies a thread of Node's pool, and never rejects.
+   */
   await(run: PageRun): Promise<void>;
 }
 

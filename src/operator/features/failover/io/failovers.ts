@@ -130,7 +130,9 @@ async function askOne(
   }
 }
 
-/** Resolves true as soon as `needed` of the answers are yes, false when that cannot happen any more. */
+/**
+ * Resolves true as soon as `needed` of the answers are yes, false when that cannot happen any more.
+ */
 function enough(answers: readonly Promise<boolean>[], needed: number): Promise<boolean> {
   if (needed <= 0) return Promise.resolve(true);
   return new Promise((resolve) => {

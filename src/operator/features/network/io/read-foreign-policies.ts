@@ -10,7 +10,9 @@ export const foreignPolicySelector = lackingLabel(labelKeys.clusterUid);
 
 const LIST_MS = 10_000;
 
-/** Asks the API server, and keeps only the verdict on each policy. Undefined if that is forbidden. */
+/**
+ * Asks the API server, and keeps only the verdict on each policy. Undefined if that is forbidden.
+ */
 export async function readForeignPolicies(
   client: ApiVerbs<'list'>,
   cluster: EtcdCluster,

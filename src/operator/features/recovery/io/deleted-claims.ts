@@ -16,7 +16,9 @@ const RELIST_MS = 30_000;
 
 type Found = Pick<LabelledObjects, 'statefulSets' | 'volumeClaims'>;
 
-/** Looks for the data of deleted claims, so that no restore is advised while a newer copy exists. */
+/**
+ * Looks for the data of deleted claims, so that no restore is advised while a newer copy exists.
+ */
 export class DeletedClaims {
   readonly #client: ApiVerbs<'get' | 'list'>;
   readonly #clock: Clock;
