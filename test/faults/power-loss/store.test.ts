@@ -122,7 +122,8 @@ class Pages {
 
   /**
    * Call it when a checkpoint has begun, with writes to follow. The returned function records its
-   * end. It counts only the pages of this moment as durable, although the sync also takes later ones.
+   * end. It counts only the pages of this moment as durable, although the sync takes later ones
+   * too.
    */
   checkpointBegan(): () => void {
     this.look();
