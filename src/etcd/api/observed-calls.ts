@@ -1,4 +1,7 @@
-/** Reports calls to `top` and the audit log. While both are off, a call costs one check. */
+/**
+ * Reports calls to the traffic counters of `etcd-ts top` and to the audit log. While both are off,
+ * a call costs one check.
+ */
 import { concatBytes, emptyBytes, sizeOf } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { type Client } from '../telemetry/calls/client.ts';
@@ -164,7 +167,8 @@ class ObservedReply implements Reply, EndedCall {
     this.error = error;
     this.operations = operationsOf(this.#plan, error === undefined ? this.response : undefined);
     this.tookMs = this.#calls.clock.monotonicMs() - this.#startedMs;
-    // A token that was new to this member has been verified by now.
+    // If the call's token was new to this member, its user was unknown when the call began. The
+    // token has been verified by now.
     if (this.client.user === '') this.client = this.#calls.clientOf(this.#call);
     this.#calls.ended(this);
   }
@@ -188,7 +192,7 @@ export class ObservedStream {
     return this.#client ?? this.#identify();
   }
 
-  /** A request on the stream was accepted, or failed with `error`. */
+  /** Reports a request on the stream, which was accepted or failed with `error`. */
   asked(request: unknown, error?: unknown, bytesOut = 0, tookMs = 0): void {
     if (!this.#calls.isOn) return;
     const plan = planOf(this.#method, request);

@@ -22,7 +22,7 @@ type Rights =
   | 'per-key'
   /** Checked by apply/auth.ts, against the users and roles at that point in the log. */
   | 'at-apply'
-  /** Root, checked by the service because peers forward the request to it directly. */
+  /** A user with the root role. The service checks it, because peers forward to it directly. */
   | 'root-in-service';
 
 /** An `Answer` gets the response header prepended; bytes are sent as they are. */
@@ -31,7 +31,7 @@ type Response = Answer | Uint8Array;
 type UnaryRow<Request> = {
   /** Whether a learner serves the request; by default it refuses. */
   readonly onLearner?: (request: Request) => boolean;
-  /** The step that etcd runs ahead of its rights check, so that its error takes precedence. */
+  /** A step that runs before the rights check, as in etcd, so that its error takes precedence. */
   readonly before?: (request: Request, call: Call) => void | Promise<void>;
   readonly rights: Rights | ((request: Request) => Rights);
   /** A `per-key` method may return undefined and answer through `reply`, to avoid a promise. */
@@ -71,13 +71,17 @@ export type InterceptorOptions = LeaderStreamsOptions & {
   readonly countRequest: (type: 'unary' | 'stream', clientApiVersion: string) => void;
 };
 
-/** These are observed through the calls that they make, which name the real keys and revisions. */
+/**
+ * Matches the Lock and Election methods. `etcd-ts top` and the audit log do not see these calls.
+ * They see the KV and Watch calls that these methods make, which name the real keys and revisions.
+ */
 const madeOfOtherCalls = /^\/v3(lock|election)pb\./;
 
 /**
- * etcd's client requires a leader for every lease renewal, and for the login before it. It moves
- * these calls to another member only if it gets the refusal of a draining member, so they get that
- * refusal instead of NoLeader.
+ * Matches lease renewals and logins, for which etcd's client requires a leader. The client moves
+ * such a call to another member only if it gets the refusal of a draining member (one that sends
+ * its clients away under `--drain-when-unhealthy`). So a draining member answers these calls with
+ * that refusal instead of NoLeader.
  */
 const keepsLeases = /\/(LeaseKeepAlive|Authenticate)$/;
 

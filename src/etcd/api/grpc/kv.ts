@@ -43,8 +43,8 @@ export async function serveRangeStream(
     stream.writeInChunks(rangeStreamResponse(page));
   };
   for await (const { pages, last } of rangeInPages(request, source, parts.pageBytesTarget)) {
-    // All pages of a read are written at once, because the memory account counts them only once
-    // they are in the stream.
+    // One Range read can yield several pages. They are all written at once, because a page counts
+    // towards the member's memory limit for responses only once it is in the stream.
     for (const page of pages) send(page);
     if (last === undefined) await stream.drained();
     else send([parts.header.prepend({ ...last, body: emptyBytes }), ...rangeBody(last)]);
@@ -53,7 +53,7 @@ export async function serveRangeStream(
   stream.end();
 }
 
-/** `top` and the audit log see each read as a Range. */
+/** Reads the pages of a RangeStream. `etcd-ts top` and the audit log see each read as a Range. */
 function pageSource(
   request: RangeRequest,
   call: Call,

@@ -35,7 +35,10 @@ export class LeaderStreams {
     this.#options = options;
   }
 
-  /** Wraps a stream and its call if they may have to be ended. Throws during a drain. */
+  /**
+   * Wraps a stream and its call if they may have to be ended. Throws while the member drains, that
+   * is, while it cannot serve and sends its clients to the other members.
+   */
   bind(stream: RpcStream, call: Call, followsCluster: boolean): { stream: RpcStream; call: Call } {
     const { consensus, drainsWhenUnhealthy = false } = this.#options;
     const isDrained = followsCluster && drainsWhenUnhealthy;

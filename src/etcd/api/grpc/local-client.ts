@@ -27,7 +27,10 @@ import {
 } from '../../transport/rpc.ts';
 import type { LocalClient, WatchedEvents } from '../service/local-client.ts';
 
-/** Calls the member's own methods on a client's behalf, with the same rights, limits and errors. */
+/**
+ * Calls the member's own RPCs on a client's behalf, as the Lock and Election services do. The same
+ * rights, limits and errors apply as if the client had made the calls itself.
+ */
 export class InProcessClient implements LocalClient {
   readonly #table: RpcTable;
   readonly #call: Call;

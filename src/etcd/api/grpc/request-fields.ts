@@ -7,7 +7,9 @@ import type { RequestField } from '../../../proto/generated/request-fields.ts';
 
 type KeyRange = 'key' | 'rangeEnd';
 
-/** The server acts on these, or refuses the request, as RangeStream does for filters. */
+/**
+ * The server acts on these fields, or refuses a request that sets them (a filter in RangeStream).
+ */
 type HandledOrRefused = {
   RangeRequest:
     | KeyRange
@@ -134,9 +136,9 @@ type HandledOrRefused = {
 
 /** These fields have no effect, here or in etcd. */
 type Ignored = {
-  /** The applier overwrites it. */
+  /** The applier overwrites this field. */
   Promotion: 'bumpedRevision';
-  /** UserAdd overwrites it with the hash of `password`. */
+  /** UserAdd overwrites this field with the hash of `password`. */
   AuthUserAddRequest: 'hashedPassword';
   /** The key alone identifies a candidate. */
   LeaderKey: 'name';

@@ -9,15 +9,16 @@ import { type Access, tokenOf } from '../service/access.ts';
 
 const CHECK_MS = 1_000;
 /**
- * The failure of a stream is put off for at most this many checks (see `beforeFailure`). Otherwise
- * a client that keeps opening watches could keep its stream forever.
+ * `UserStreams` checks its streams periodically. The failure of a stream is put off for at most
+ * this many checks (see `beforeFailure`). Otherwise a client that keeps opening watches could keep
+ * its stream forever.
  */
 const DELAYS_MAX = 10;
 
 /**
  * Ends a stream when its user is deleted, its certificate is revoked, or the password that its
  * token came from is changed. etcd leaves such streams open. Once this member has applied the
- * change, no more data is sent on the stream, and the stream fails at the next check.
+ * change, no more data is sent on the stream, and the stream fails at the next periodic check.
  */
 export class UserStreams {
   readonly #access: Access;
@@ -55,7 +56,7 @@ type Login = {
   readonly name: string;
   /** An auth revision at which the user existed. */
   readonly revision: number;
-  /** The hash at that revision; undefined for a login by certificate. */
+  /** The user's password hash at that revision; undefined for a login by certificate. */
   readonly password: Uint8Array | undefined;
 };
 
@@ -78,7 +79,7 @@ export class UserStream extends AbortableStream {
     this.#identify();
   }
 
-  /** Undefined while authentication has been off, or the credentials name no user. */
+  /** Undefined until the user is known, and if the credentials name no user. */
   get userName(): string | undefined {
     if (this.#login === undefined) this.#identify();
     return this.#login?.name;

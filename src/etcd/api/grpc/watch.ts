@@ -19,7 +19,7 @@ import { UserStream } from './user-streams.ts';
 const scratch = new Uint8Array(HEADER_BYTES_MAX + 2 * FIELD_BYTES_MAX);
 
 /**
- * Serves the many watches of one stream: requests are handled in order and the hub writes the
+ * Serves the many watches of one stream: requests are handled in order and `WatchHub` writes the
  * responses. Requests are paused while the client is not reading.
  */
 export function serveWatch(
@@ -66,7 +66,7 @@ export function serveWatch(
 
 /**
  * Handles the requests of one stream in order of arrival. Later requests wait while the permission
- * for a new watch is being checked, and many of them pause the stream.
+ * for a new watch is being checked. If too many wait, the stream is no longer read.
  */
 class WatchRequests {
   readonly #stream: RpcStream;
@@ -121,7 +121,7 @@ class WatchRequests {
       this.#watches.fail(error as Error);
     }
     this.#isAsking = false;
-    // A full stream resumes when it has drained.
+    // If the stream is full of unsent responses, it is resumed later, once they have been sent.
     if (!this.#watches.isFull) this.#stream.resume();
   }
 

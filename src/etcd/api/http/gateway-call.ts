@@ -74,7 +74,7 @@ export class GatewayCall implements Call {
     return new Promise((resolve, reject) => {
       work.then(resolve, reject);
       this.#onAbort = reject;
-      // Work that has already settled still wins.
+      // The rejection is delayed, so that `work` gives the result if it has already settled.
       const aborted = this.#aborted;
       if (aborted !== undefined) queueMicrotask(() => reject(aborted.reason));
     });

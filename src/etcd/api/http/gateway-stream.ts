@@ -12,8 +12,9 @@ import type { JsonWriter } from './json-writer.ts';
 import { messageToJson } from './protojson.ts';
 
 /**
- * A draining member waits this long before it refuses a call. Some clients, such as Patroni, start
- * a new watch as soon as the last one ends, and would spin if this member is their only endpoint.
+ * A draining member (one that cannot serve and sends its clients elsewhere) waits this long before
+ * it refuses a call. Some clients, such as Patroni, start a new watch as soon as the last one ends,
+ * and would spin if this member is their only endpoint.
  */
 export const REFUSAL_DELAY_MS = 500;
 

@@ -19,7 +19,7 @@ export interface HealthSource {
   checkWritable(): Promise<void>;
   isLearner(): boolean;
   hasLeader(): boolean;
-  /** True during `--shutdown-delay`, and before a removal. */
+  /** True during `--shutdown-delay`, and while the member sends its clients away to be removed. */
   isLeaving(): boolean;
   /** True while `--drain-when-unhealthy` sends clients to other members. */
   isDraining(): boolean;
@@ -98,7 +98,7 @@ const checks: Readonly<Record<ProbeType, readonly Check[]>> = {
 
 type Probe = { readonly type: ProbeType; readonly all: readonly Check[] };
 
-/** By path. Each check also has a path of its own. */
+/** The probes, by URL path. Each check also has a path of its own. */
 const probes = new Map<string, Probe>(
   (['livez', 'readyz'] as const).flatMap((type) => [
     [`/${type}`, { type, all: checks[type] }] as const,
@@ -106,7 +106,10 @@ const probes = new Map<string, Probe>(
   ]),
 );
 
-/** Appears only while it fails, so that /readyz otherwise lists etcd's checks. */
+/**
+ * This check is listed only while it fails, so that /readyz otherwise lists the same checks as
+ * etcd's.
+ */
 const shutdown: Check = {
   name: 'shutdown',
   run: () => {
@@ -115,14 +118,14 @@ const shutdown: Check = {
 };
 
 /**
- * Gives up after `--readyz-timeout`, unless entries are still being applied. A member that applies
- * entries has a quorum and is only busy. Without this exception, all members of an overloaded
- * cluster would be unready at once.
+ * Does a linearizable read, and gives up after `--readyz-timeout`, unless entries are still being
+ * applied. A member that applies entries has a quorum and is only busy. Without this exception, all
+ * members of an overloaded cluster would be unready at once.
  */
 async function readWithQuorum(options: HealthOptions, probe: AbortController): Promise<void> {
   const { source, clock, readyzTimeoutMs } = options;
-  // A damaged store would fit the check `data_corruption` better. But startup probes include that
-  // check, and a restart does not repair the store.
+  // A damaged store fails this check, although the check `data_corruption` would fit better.
+  // Startup probes include `data_corruption`, and a restart does not repair the store.
   const outage = source.isSubstituted() ? outageReasons.Damaged : source.outage();
   if (outage !== undefined) throw new OutageError(outage, 'refused');
   if (readyzTimeoutMs === 0) return await source.linearizableRead(probe.signal);
@@ -222,7 +225,7 @@ export async function healthProblem(
   return (
     alarmReason(options.source, query.getAll('exclude')) ??
     (!serializable && !options.source.hasLeader() ? 'RAFT NO LEADER' : undefined) ??
-    // Liveness probes ask for `serializable`.
+    // Liveness probes ask for `serializable`. Damage must not fail them: a restart repairs nothing.
     (!serializable && options.source.isSubstituted() ? 'STORE DAMAGED' : undefined) ??
     (await storeReason(options, serializable))
   );

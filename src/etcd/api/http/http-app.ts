@@ -63,7 +63,8 @@ export async function createHttpApp(
       server = createServer({ ...asInGo, ...upgrades }, (request, response) => {
         dropLateBody(request, response, options);
         if (response.socket === null) closeWithConnection(response, request.socket);
-        // The client's next request then takes a new connection, which leads to another member.
+        // While the member sends its clients away, a connection is closed after each response. The
+        // client's next request then takes a new connection, which can lead to another member.
         const { health } = options;
         if (health.isLeaving() || health.isDraining()) response.shouldKeepAlive = false;
         const { url = '', method, headers } = request;
@@ -180,7 +181,7 @@ function refusalOf(
     return { status: misdirected, body: `${unknownHost}\n`, nosniff: true };
   }
   const isUser = isNamed(socket) && client?.isAuthEnabled() === true;
-  // The matched route is checked because a path can be spelled in many ways.
+  // The matched route is checked and not the URL, because a path can be spelled in many ways.
   if (isUser && route?.startsWith('/v3/') === true) {
     return { status: 400, body: `${certificateIsIgnored}\n`, nosniff: true };
   }

@@ -6,7 +6,7 @@ import { Reader } from '../../../proto/wire.ts';
 import { limits } from '../../config/limits.ts';
 import { descriptorOf, fieldToJson, valueToJson } from './protojson.ts';
 
-/** The most bytes of a field's tag and its length or number. */
+/** The largest size of a protobuf field's tag together with its length or its numeric value. */
 const FIELD_HEAD_BYTES_MAX = 15;
 
 /** Reads a message that comes in parts, which may end anywhere. */
@@ -21,7 +21,7 @@ class Parts {
     this.#parts = parts;
   }
 
-  /** The next bytes; fewer at the end. */
+  /** Returns the next `length` bytes without taking them, or fewer if the message ends before. */
   peek(length: number): Uint8Array {
     const first = (this.#parts[this.#index] ?? emptyBytes).subarray(
       this.#offset,
@@ -111,7 +111,10 @@ function leadOf(last: FieldDescriptor | undefined, field: FieldDescriptor): stri
   return `${start}"${field.name}":${field.repeated ? '[' : ''}`;
 }
 
-/** A field's value or length. No response has a list of numbers, which would be packed. */
+/**
+ * Reads the value of a numeric field, or the length of any other field. Packed lists of numbers are
+ * not handled, because no response has one.
+ */
 function numberOf({ type }: FieldDescriptor, head: Reader): number | bigint {
   if (type === 'int64') return head.int64Big();
   if (type === 'uint64') return head.uint64Big();

@@ -23,13 +23,14 @@ export type JsonReaderParts = {
 
 /**
  * Reads the JSON values of a request's body. A long chunk is parsed when the scheduler gives the
- * client its turn, and an incomplete value is counted in the memory account. After an error or the
- * last wanted value, the rest of the body is read and ignored. That keeps the connection usable,
- * and lets a WebSocket's call end when its client leaves.
+ * client its turn, and an incomplete value is counted in the memory account (the budget for memory
+ * that clients hold). After an error or the last wanted value, the rest of the body is read and
+ * ignored. That keeps the connection usable, and lets a WebSocket's call end when its client
+ * leaves.
  */
 export class JsonReader {
   readonly #parts: JsonReaderParts;
-  /** Undefined once the rest is ignored. */
+  /** Undefined once the rest of the body is being ignored. */
   #splitter: JsonSplitter | undefined;
   #job: Job | undefined;
   #arrivals: InboundMemory | undefined;

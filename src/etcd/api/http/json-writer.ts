@@ -18,7 +18,7 @@ type Pending = {
 /**
  * Sends the JSON of one response, one chunk at a time. A chunk is sent when the scheduler gives the
  * client its turn and the client has read the previous chunk. Unsent data is counted in the memory
- * account until the response closes.
+ * account (the budget for memory that clients hold) until the response closes.
  */
 export class JsonWriter implements Backlog {
   /** Called with the reason if a message cannot be converted. The response is then destroyed. */
@@ -58,7 +58,10 @@ export class JsonWriter implements Backlog {
     this.#moved();
   }
 
-  /** An empty chunk stands for a slice of work that has nothing to send yet. */
+  /**
+   * Queues the text of a long message. `chunks` may yield an empty chunk, which means that it has
+   * done some work and has nothing to send yet.
+   */
   writeChunks(bytes: number, chunks: Iterator<string>, parts: readonly Uint8Array[] = []): void {
     if (this.#job.hasLeft) return;
     for (const part of parts) this.#shared.add(part, part.length);
@@ -93,7 +96,10 @@ export class JsonWriter implements Backlog {
     return isStalled ? this.#hold.bytes : 0;
   }
 
-  /** A destroyed response cannot be mistaken for a complete one. */
+  /**
+   * Drops the response to free its memory. It is destroyed and not ended, so that the client cannot
+   * mistake it for a complete one.
+   */
   shed(): void {
     this.#response.destroy();
     // A pipelined response that never got the socket emits no `close`.

@@ -20,7 +20,7 @@ export function reportNodeEndings(server: Server, { endings, health }: HttpServe
     endings.report(reason, { remote: socketAddresses(socket).remote, error });
   });
   server.prependListener('connection', (socket: Duplex) => {
-    // The only timeout on a socket is that between requests.
+    // The only timeout that is set on a socket is the idle timeout between two requests.
     socket.on('timeout', () => {
       endings.report('idle-connection', { remote: socketAddresses(socket).remote });
     });
@@ -30,7 +30,7 @@ export function reportNodeEndings(server: Server, { endings, health }: HttpServe
 function reasonOf(code: string): EndingReason | undefined {
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT') return 'silent-connection';
   if (code === 'HPE_HEADER_OVERFLOW') return 'request-too-large';
-  // The client left within a request.
+  // The client disconnected in the middle of a request.
   if (code === 'HPE_INVALID_EOF_STATE') return undefined;
   return code.startsWith('HPE_') ? 'protocol-error' : undefined;
 }

@@ -101,7 +101,7 @@ function operation(service: string, method: MethodDescriptor, routeIndex: number
   };
 }
 
-/** An error may come after answers, as the last line. */
+/** The schema of one line of a streamed response: a result or, in the last line, an error. */
 function streamed(response: string): Json {
   return {
     type: 'object',

@@ -157,7 +157,8 @@ function readValue(field: FieldDescriptor, json: unknown, depth: number): unknow
 function readBytes(field: FieldDescriptor, json: unknown): Uint8Array {
   if (typeof json !== 'string') throw wrongValue(field, json);
   const bytes = Buffer.from(json, 'base64');
-  // Most clients write the canonical form, and encoding again is quicker than matching it.
+  // Most clients write canonical base64. Encoding the bytes again and comparing the two texts is
+  // quicker than validating the text.
   if (bytes.toString('base64') !== json && !isBase64(json)) throw wrongValue(field, json);
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

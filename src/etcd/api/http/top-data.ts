@@ -12,8 +12,8 @@ import { httpExchange } from './gateway-exchange.ts';
 import { methodNotAllowed } from './text-response.ts';
 
 /**
- * Serves the data of `top` to the status page. It calls the RPCs, so that their permission checks
- * apply and refusals are audited.
+ * Serves the data of `etcd-ts top` to the status page. It calls the RPCs, so that their permission
+ * checks apply and refusals are audited.
  */
 export function registerTopData(app: FastifyInstance, rpcs: RpcTable, clock: Clock): void {
   app.all('/top.json', async (request, reply) => {

@@ -142,8 +142,9 @@ function exchangeOver(client: WebSocket, request: Exchange['request']): Exchange
 }
 
 /**
- * Counts an incomplete message in the memory account. `ws` buffers a message until it is complete
- * and does not tell its size, so the bytes received since the last complete message are counted.
+ * Counts an incomplete message in the memory account (the budget for memory that clients hold).
+ * `ws` buffers a message until it is complete and does not tell its size, so the bytes received
+ * since the last complete message are counted.
  */
 function countPartialMessage(
   client: WebSocket,

@@ -159,7 +159,10 @@ export class MemberPage implements PageSource {
     return [...this.#damage(), ...this.#role(), ...alarms, ...this.#fullness(), ...storage];
   }
 
-  /** All users get the same page, so with authentication it names no prefix. */
+  /**
+   * Warns of a store or a prefix that is nearly full. All users get the same page, so the warnings
+   * name no prefix while authentication is enabled.
+   */
   #fullness(): readonly Trouble[] {
     const { state, prefixUses, quotaShownBytes } = this.#parts;
     const { backend, auth } = state.current;
@@ -175,7 +178,10 @@ export class MemberPage implements PageSource {
     });
   }
 
-  /** Every user may see the page, and a finding can name a key that not all of them may read. */
+  /**
+   * Every user may see the page. So it omits the description of the damage, which can name a key
+   * that not all users may read.
+   */
   #damage(): readonly Trouble[] {
     const { damage, current } = this.#parts.state;
     if (damage.finding === undefined) return [];

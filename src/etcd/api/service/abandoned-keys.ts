@@ -29,14 +29,15 @@ const KEY_BYTES_MAX = 4 * 1024 * 1024;
 /** The memory of a key's entry in the map. */
 const ENTRY_BYTES = 200;
 /**
- * The pause doubles after each attempt that fails although the member serves. The attempts end
- * after 17 minutes.
+ * The pause before the next attempt to delete a key. It doubles after each attempt that fails
+ * although the member can serve. The attempts end after 17 minutes.
  */
 const RETRY = { firstMs: 250, timesMax: 12 };
 
 /**
  * Deletes the keys of the Lock and Campaign calls that a drain has ended, once this member can
- * write again. Their clients renew their leases on other members, so each key would block its queue
+ * write again. (In a drain, a member that cannot serve sends its clients to the other members.) The
+ * clients of those calls renew their leases on other members, so each key would block its queue
  * forever.
  *
  * Another call with the same lease, earlier or later, uses the same key and may hold the lock by

@@ -76,7 +76,7 @@ export class Access {
    * The user of each call whose token was resolved asynchronously, after a wait or a verification.
    */
   readonly #lateUsers = new WeakMap<ServiceCall, string>();
-  /** The last client of each recent connection. */
+  /** Caches the `Client` that each recent connection was last identified as. */
   readonly #clients = new Map<string | undefined, { user: string | undefined; client: Client }>();
 
   constructor(options: AccessOptions) {
@@ -285,9 +285,10 @@ export class Access {
     }
     const auth = this.#options.auth();
     const isRevoked = auth.isCertificateRevoked(commonName, notBeforeSeconds);
-    // A client with a password that connected before authentication was enabled was told that it
-    // needs no token, and logs in only when it gets UserEmpty. So it is treated as anonymous. Newer
-    // connections get etcd's PermissionDenied, which `endpoint health` counts as healthy.
+    // A client that has a password, and connected before authentication was enabled, was told that
+    // it needs no token. It logs in only when it gets UserEmpty. So if its certificate names no
+    // user, it is treated as anonymous. Newer connections get etcd's PermissionDenied, which
+    // `endpoint health` counts as healthy.
     const isStranger = isRevoked || auth.user(commonName) === undefined;
     if (isStranger && this.#options.predatesAuth?.(call) === true) return anonymous;
     if (!isRevoked) return { username: commonName, revision: auth.revision };
@@ -312,7 +313,7 @@ export class Access {
     }
     // This member may not have applied the login yet, so it catches up with a read barrier. Waiting
     // for `index` itself could take days, because the token may be from before a restore, or from
-    // the source of a replica.
+    // the cluster that this one was copied from as a replica.
     return this.#options.consensus.readBarrier(call.signal).then(() => {
       const now = this.#known(tokens, token);
       if (now === undefined) throw new EtcdError('InvalidAuthToken');

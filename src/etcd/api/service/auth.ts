@@ -100,7 +100,10 @@ export class AuthService {
     await this.#options.consensus.readBarrier(signal);
   }
 
-  /** Reads in one turn, so users, roles and both revisions are of one moment. */
+  /**
+   * Reads synchronously, so the users, the roles, the auth revision and the store's revision all
+   * belong to the same moment.
+   */
   access({ statusOnly }: AccessRequest): Answer {
     const auth = this.#options.auth();
     const status = { enabled: auth.isEnabled, authRevision: auth.revision };
@@ -115,10 +118,10 @@ export class AuthService {
   }
 
   /**
-   * A login is queued under the client that sent it, because the user name in it is not proven yet.
-   * The check keeps its slot even if the call is canceled, and a remembered password needs a slot
-   * too. Otherwise an attacker could take the lack of a quick answer for a refusal, and go on to
-   * the next guess.
+   * Password checks wait in a queue for one of a few slots. A login is queued under the client that
+   * sent it, because the user name in it is not proven yet. The check keeps its slot even if the
+   * call is canceled, and a remembered password needs a slot too. Otherwise an attacker could take
+   * the lack of a quick answer for a refusal, and go on to the next guess.
    */
   async #inTurn<T>(call: ServiceCall, password: string, work: () => Promise<T>): Promise<T> {
     const job = new Job(this.#options.access.clientOf(call), () => 'a password').until(call.signal);

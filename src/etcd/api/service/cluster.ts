@@ -49,7 +49,7 @@ export type ClusterServiceOptions = {
   ) => Promise<readonly Member[]>;
 };
 
-/** A learner may vote once it has nine tenths of the leader's log. */
+/** A learner may be promoted once it has nine tenths of the leader's log. */
 const READY_SHARE = 0.9;
 
 /** Serves membership. Changes go through the log one at a time; responses have no revision. */
@@ -113,7 +113,8 @@ export class ClusterService {
     const { consensus, members, strictReconfigCheck } = this.#options;
     if (strictReconfigCheck) checkRemove(this.#view(), request.ID);
     if (needsAbsentFounder(members(), request.ID)) {
-      // The founder may have joined in an entry that this member has not applied yet.
+      // The removal seems to leave a quorum that needs an initial member that has never started.
+      // That member may have announced its start in an entry that this member has not applied yet.
       await consensus.readBarrier(call.signal);
       if (needsAbsentFounder(members(), request.ID)) throw new EtcdError('MemberNotEnoughStarted');
     }

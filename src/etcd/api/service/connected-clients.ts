@@ -22,10 +22,10 @@ type Credentials = Omit<ClientGroup, 'addresses' | 'lacksUser'>;
 type Group = {
   readonly key: string;
   readonly credentials: Credentials;
-  /** The number of connections of each host, oldest host first. */
+  /** The number of connections from each host, oldest host first. */
   readonly hosts: Map<string, number>;
 };
-/** One connection's share of a group. */
+/** Records the group and the host under which one connection is counted. */
 type Entry = { readonly group: Group; readonly host: string };
 
 type Connection = {
@@ -40,8 +40,8 @@ type Connection = {
 
 /**
  * Tracks which clients are connected and with which credentials, so that the operator can tell
- * which clients a change would cut off. After a connection's first call, a call costs one lookup.
- * Nothing here grants a right.
+ * which clients a change would cut off. Clients with the same credentials form a group. After a
+ * connection's first call, a call costs one lookup. Nothing here grants a right.
  */
 export class ConnectedClients {
   readonly #access: Users;

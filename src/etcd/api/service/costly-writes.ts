@@ -21,18 +21,21 @@ type CostlyWritesOptions = {
   readonly prefixes: PrefixGuard | undefined;
   readonly sharing: Sharing;
   readonly store: () => Pick<MvccStore, 'estimateKeyVisits' | 'checkWrite'>;
-  /** Set while this member sends its clients elsewhere. */
+  /** Returns the error for clients while this member sends them to other members. */
   readonly refusal: () => Error | undefined;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
 };
 
-/** Visiting a key holds up the log as long as this many bytes do. */
+/** Visiting one key delays the entries behind a write as much as writing this many bytes does. */
 const bytesPerKey = 512;
 /** The memory of a waiting call besides its keys and values. */
 const requestBytesMin = 4 * 1024;
-/** How many times a write that met damage checks for a drain, within two election timeouts. */
+/**
+ * A write that needs a damaged record waits up to two election timeouts for this member to begin
+ * sending its clients elsewhere (a drain). It checks for that this many times.
+ */
 const drainLooks = 20;
 
 /**
@@ -44,8 +47,9 @@ export class CostlyWrites {
   readonly #options: CostlyWritesOptions;
   readonly #writes: FairGate;
   /**
-   * For writes whose only costly part is the response. Limiting them ensures that no response has
-   * to be read while its entry is applied.
+   * The queue for writes whose only costly part is the response. Limiting their number ensures that
+   * each response can be read from the store after its entry is applied, when the read no longer
+   * delays the following entries.
    */
   readonly #answers: FairGate;
 

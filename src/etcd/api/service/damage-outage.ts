@@ -21,11 +21,13 @@ export type DamageOutageOptions = {
 };
 
 /**
- * Reports known damage as an outage for as long as another voter serves. Otherwise this member is
- * the best that clients can get, and it stays ready.
+ * Treats known damage in this member's store as an outage (a state in which the member cannot serve
+ * and is unready) for as long as another voter serves. Otherwise this member is the best that
+ * clients can get, and it stays ready.
  *
- * Only a voter's latest answer counts. If older answers counted too, as they do for other outages,
- * all members would become unready when they find damage one after the other.
+ * The other voters are asked repeatedly whether they serve, and only a voter's latest answer
+ * counts. If older answers counted too, as they do for other outages, all members would become
+ * unready when they find damage one after the other.
  */
 export class DamageOutage {
   readonly #options: DamageOutageOptions;

@@ -21,7 +21,10 @@ export class Drain {
   readonly #log: Log;
   #running: Promise<void> | undefined;
   #unreadyUntilMs = -Infinity;
-  /** Asks the connected clients to reconnect; the owner of the ports sets it. */
+  /**
+   * Asks the connected clients to reconnect. The code that owns the client ports sets this
+   * function.
+   */
   dismissClients = (): void => {};
 
   constructor(delayMs: number, clock: Clock, log: Log) {

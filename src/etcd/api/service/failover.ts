@@ -35,7 +35,7 @@ export type FailoverServiceOptions = {
   /** Returns the same object for as long as nothing has changed. */
   readonly clients: () => ClientSummary;
   readonly clock: Clock;
-  /** For a token, which must not be guessed. */
+  /** The source of the token for `ReportServing`, which must not be guessable. */
   readonly random: Random;
   readonly heartbeatMs: number;
   readonly drain: Drain;
@@ -43,8 +43,8 @@ export type FailoverServiceOptions = {
 };
 
 /**
- * A peer is reported as missed after this many heartbeats of silence, which is half of what the
- * operator takes as evidence.
+ * A peer is reported as missed after this many heartbeats of silence. The operator takes twice that
+ * silence as evidence that the peer is dead.
  */
 const MISSED_HEARTBEATS = 2.5;
 /**
@@ -70,8 +70,8 @@ type StorageWarning = { readonly name: string; readonly message: string };
 export class FailoverService {
   readonly #options: FailoverServiceOptions;
   /**
-   * Authorizes `ReportServing`. Only callers of `Observe` learn it, and they must be root. It is
-   * created at the first outage.
+   * The token that authorizes `ReportServing`. Only callers of `Observe` learn it, and they must be
+   * root. It is created the first time that this member cannot serve.
    */
   #token: string | undefined;
 
@@ -113,15 +113,16 @@ export class FailoverService {
   }
 
   /**
-   * Reports at once and whenever anything but the log has changed, until the returned function
-   * is called.
+   * Reports the member's state at once, and again whenever it changes, until the returned function
+   * is called. New log entries alone cause no report.
    */
   observe(report: (answer: Answer) => void): () => void {
     const { consensus, damage, currentRevision, clock, heartbeatMs } = this.#options;
     const missed = () => consensus.missedPeers(MISSED_HEARTBEATS * heartbeatMs);
     const trouble = () => [consensus.health.outage?.cause, ...missed()].join();
     let told = { trouble: '', stateHash: 0 };
-    // A report of a new leader repeats the last summary, and does not wait for a fresh one.
+    // A report of a new leader repeats the last summary of the clients, so that it is not delayed
+    // by making a fresh one.
     let clients = this.#options.clients();
     const send = (stateHash = told.stateHash): void => {
       const peers = missed();

@@ -1,6 +1,7 @@
 /**
- * Names the flags that a replica's member needs in order to serve its source's clients after a
- * promotion.
+ * A replica is a cluster that is a live copy of another cluster, its source. Its promotion makes it
+ * an ordinary cluster. This file names the flags that a replica's member needs in order to serve
+ * the source's clients after the promotion.
  */
 
 import { utf8Bytes } from '../../../base/bytes.ts';
@@ -11,7 +12,7 @@ import type { Config } from '../../config/config.ts';
 import { limits } from '../../config/limits.ts';
 import type { MvccStore } from '../../state/mvcc/store.ts';
 
-/** kube-apiserver compacts by itself, and notes that under this key. */
+/** kube-apiserver compacts the store itself, and records its last compaction under this key. */
 const kubernetesKey = {
   ...decodeRangeRequest(new Uint8Array()),
   key: utf8Bytes('compact_rev_key'),

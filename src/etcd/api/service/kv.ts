@@ -44,7 +44,10 @@ export type KvServiceOptions = {
   readonly store: () => ReadableStore;
   /** Resolves when the store is no longer loading a snapshot, or rejects after a timeout. */
   readonly loaded: () => Promise<void>;
-  /** Checked after the read barrier, so that no read is refused once a promotion has finished. */
+  /**
+   * Whether this cluster is a replica, a read-only copy of another cluster. It is checked after the
+   * read barrier, so that no read is refused once the replica has been promoted.
+   */
   readonly isReplica: () => boolean;
   readonly space: SpaceGuard;
   readonly writes: CostlyWrites;
@@ -87,8 +90,8 @@ export class KvService {
   }
 
   /**
-   * Adds `reads` reads to the metrics. etcd makes them as separate reads for a RangeStream, where
-   * this server made one longer read.
+   * Adds `reads` reads to the metrics. For a RangeStream etcd reads each page separately, while
+   * this server reads several pages at once. The metrics count the reads that etcd would make.
    */
   countReads(request: RangeRequest, result: RangeResult, reads: number): void {
     this.#options.store().counts.ranges += reads;
@@ -278,7 +281,7 @@ class TimedRange extends TimedRead<RangeResult> {
   }
 }
 
-/** etcd times a read-only transaction from the moment its barrier is passed. */
+/** etcd times a read-only transaction from the moment its read barrier is passed. */
 class TimedTxn extends TimedRead<TxnAnswer> {
   readonly #request: TxnRequest;
   readonly #startedMs: number;

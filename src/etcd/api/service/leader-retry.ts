@@ -17,7 +17,8 @@ export type LeaderRetryOptions = {
 /**
  * Repeats `attempt` until it succeeds or the request times out. Each attempt must look up the
  * leader again, and end its request to that member when `outdated` aborts: another member leads by
- * then, this one drains, or the caller has left. Throws Timeout, Canceled, or `attempt`'s error.
+ * then, this one is sending its clients elsewhere, or the caller has left. Throws Timeout,
+ * Canceled, or `attempt`'s error.
  */
 export async function retryOnLeader<T>(
   { consensus, clock, requestTimeoutMs }: LeaderRetryOptions,

@@ -13,13 +13,16 @@ type Leases = { readonly size: number; has(id: bigint): boolean };
 const checkedPerGrant = 8;
 
 /**
- * Counts leases in the memory account. Every lease takes memory on every member, but only the
- * member that granted a lease knows its client, and only until that member restarts.
+ * Counts leases in the memory account, which is the budget for memory that clients hold. Every
+ * lease takes memory on every member, but only the member that granted a lease knows its client,
+ * and only until that member restarts.
  */
 export class LeaseOwners {
   readonly #memory: MemoryAccount;
   readonly #leases: () => Leases;
-  /** The host of each lease, since a lease outlives its connection. */
+  /**
+   * The host that asked for each lease. The host is charged, since a lease outlives its connection.
+   */
   readonly #hosts = new Map<bigint, string>();
   #unchecked: Iterator<bigint, undefined> = this.#hosts.keys();
 

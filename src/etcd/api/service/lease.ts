@@ -70,7 +70,8 @@ export type LeaseServiceOptions = {
 };
 
 /**
- * The memory of one lease in a listing: its copy, its places in the sort, and its encoded bytes.
+ * The memory that one lease takes during LeaseLeases: its copy, its entries in the arrays of the
+ * sort, and its encoded bytes.
  */
 const listedLeaseBytes = 100;
 
@@ -130,7 +131,8 @@ export class LeaseService {
   /** A lease that does not exist is answered with TTL 0, not with an error. */
   async keepAlive({ ID: id }: LeaseKeepAliveRequest, call: ServiceCall): Promise<Answer> {
     const { consensus, isReplica } = this.#options;
-    // The cluster may have been promoted by an entry that this member has not applied yet.
+    // A replica (a read-only copy of another cluster) may have been promoted to an ordinary cluster
+    // by an entry that this member has not applied yet.
     if (isReplica()) await consensus.readBarrier(call.signal);
     if (isReplica()) throw new ReplicaError();
     // The revision is read first, as in etcd, so that it is not newer than the renewal.
@@ -224,7 +226,8 @@ export class LeaseService {
       this.#options.lessor().renew(id, this.#options.clock.monotonicMs());
     let renewed = renew();
     if (renewed === 'checkpointed') {
-      // Clear the checkpoint first, or a new leader would resume from the old remaining time.
+      // Clear the lease's checkpoint first, or a new leader would resume from the old remaining
+      // TTL.
       const leaseCheckpoint = { checkpoints: [{ ID: id, remainingTTL: 0 }] };
       await this.#options.consensus.propose({ leaseCheckpoint }, signal);
       renewed = renew();
@@ -268,7 +271,7 @@ export class LeaseService {
     const { remainingSeconds: TTL, ttlSeconds: grantedTTL } = status;
     const job = new Job(client, () => 'LeaseTimeToLive');
     const attached = keys ? await attachedKeys(ID, job.until(signal)) : [];
-    // After a wait for memory the keys are those of a later state, in which the lease may be gone.
+    // The call may have waited for memory, and the lease may have ended during that wait.
     if (!lessor().has(ID)) throw new EtcdError('LeaseNotFound');
     return { kind: 'answer', value: { ID, TTL, grantedTTL, keys: attached } };
   }

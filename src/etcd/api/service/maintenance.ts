@@ -39,9 +39,9 @@ import { checksumTask, ThreadChecksum } from './snapshot-checksum.ts';
 /** A database file about to be streamed: its size is known before the first byte. */
 export type SnapshotSource = {
   readonly sizeBytes: number;
-  /** A second pass gives the same bytes. */
+  /** Iterating a second time yields the same bytes. */
   readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
-  /** Releases what the source pins; called exactly once. */
+  /** Releases the source's read transaction. It is called exactly once. */
   close(): void;
 };
 
@@ -183,7 +183,7 @@ export class MaintenanceService {
     const errors = leader === 0n ? [etcdMessage('NoLeader')] : [];
     const { outage } = this.#options.consensus.health;
     if (this.#options.store().isLoading) errors.push(loadingMessage);
-    // etcd's own error says enough about a member without a leader.
+    // A member without a leader already reports etcd's "no leader" error, and needs no second one.
     if (errors.length === 0 && outage !== undefined && outage.cause !== 'Damaged')
       errors.push(outageMessage(outageReasons[outage.cause]));
     if (this.#options.damage.finding !== undefined) errors.push(damagedMessage);

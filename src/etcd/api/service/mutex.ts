@@ -65,8 +65,8 @@ type Place = {
 };
 
 /**
- * With `writesAgain`, a repeated call writes the key again, to show that it is in use; see
- * abandoned-keys.ts.
+ * Puts the caller's key into the lock's queue. With `writesAgain`, a repeated call writes the key
+ * again, to show that it is in use; see abandoned-keys.ts.
  */
 async function takePlace(
   client: LocalClient,

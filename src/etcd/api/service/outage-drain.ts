@@ -11,7 +11,7 @@ export type OutageDrainOptions = {
   readonly consensus: Consensus;
   /** Asks the other voters whether they serve, and calls back with the id of each that does. */
   readonly askVoters: (onServing: (id: bigint) => void) => void;
-  /** True while this member has a finding of damage, or is about to stop. */
+  /** True while this member knows that its store is damaged, or is about to stop. */
   readonly isUnfit: () => boolean;
   /** Tells the watchers that asked for progress how far they have come. */
   readonly notifyWatchers: () => void;
@@ -22,9 +22,9 @@ export type OutageDrainOptions = {
 };
 
 /**
- * `/readyz` has been failing since the fault began, so load balancers have had their time, and
- * clients need not wait for them. These heartbeats only allow for a peer whose election timer is
- * late.
+ * The number of heartbeats between the start of an outage and the start of the drain. It is small
+ * because `/readyz` has been failing since the fault began, so load balancers have already had time
+ * to react. The wait only allows for a peer whose election timer is late.
  */
 const UNREADY_HEARTBEATS = 2;
 /**
@@ -35,10 +35,11 @@ const UNREADY_HEARTBEATS = 2;
 const REPEAT = { soonMs: 1_000, soonTimes: 5, laterMs: 5_000 };
 
 /**
- * Implements `--drain-when-unhealthy`. It sends clients elsewhere while this member has an outage
- * and there is evidence that another member serves. Without such evidence they stay, as on etcd,
- * because they would find nothing better, and reconnecting costs them their streams and a login.
- * The ports stay open, and calls that need no quorum are served throughout.
+ * Implements `--drain-when-unhealthy`. A drain sends clients elsewhere. It lasts while this member
+ * has an outage (it cannot serve, see member-health.ts) and there is evidence that another member
+ * serves. Without such evidence the clients stay, as on etcd, because they would find nothing
+ * better, and reconnecting costs them their streams and a login. The ports stay open, and calls
+ * that need no quorum are served throughout.
  */
 export class OutageDrain {
   readonly #options: OutageDrainOptions;
@@ -117,8 +118,8 @@ export class OutageDrain {
   }
 
   /**
-   * Evidence is gathered as soon as the member is in doubt, so that it is ready when the outage
-   * begins.
+   * Evidence is gathered as soon as the member has trouble that may become an outage, so that it is
+   * ready when the outage begins.
    */
   #gatherEvidence(): void {
     const { consensus, askVoters, clock, electionTimeoutMs } = this.#options;

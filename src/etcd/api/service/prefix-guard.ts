@@ -33,9 +33,11 @@ type Branch = readonly RequestOp[];
 type Window = { readonly second: number; bytes: number; readonly byKey: Map<string, number> };
 
 /**
- * Refuses puts to a prefix that is full, or whose history fills the store, before they reach the
- * log. It raises no alarm. Space is reserved only from the allowance of a prefix that is already
- * full, so writes in flight can take a prefix beyond its quota.
+ * Refuses puts to a key prefix before they reach the log, and raises no alarm. A prefix is refused
+ * if it is full (has reached its quota), or if its old revisions, its history, fill the store.
+ *
+ * A full prefix still accepts small writes up to a total, its allowance. Writes in flight reserve
+ * space only from that allowance, so they can take a prefix that is not yet full beyond its quota.
  */
 export class PrefixGuard {
   readonly #parts: PrefixGuardParts;
@@ -123,9 +125,9 @@ export class PrefixGuard {
   }
 
   /**
-   * Whether the put is small, and a deletion in the same branch of the Txn frees more of the prefix
-   * than the put adds. A deletion makes room for only one put, so `used` holds the deletions that
-   * have been counted already.
+   * Whether the put is a marker that replaces deleted keys: it is small, and a deletion in the same
+   * branch of the Txn frees more of the prefix than the put adds. A deletion makes room for only
+   * one put, so `used` holds the deletions that have been counted already.
    */
   #isMarker(put: PutRequest, count: PrefixCount, branch: Branch, used: Set<RequestOp>): boolean {
     if (put.key.length + put.value.length > limits.fullPrefix.leasedKeyBytesMax) return false;
@@ -166,8 +168,9 @@ export class PrefixGuard {
   }
 
   /**
-   * A member that has just started does not know yet whose history fills the store. Without this
-   * bound, a prefix that the other members refuse would fill the rest through this one.
+   * A member that has just started does not know yet whose history fills the store. Until it knows,
+   * it bounds what each prefix may write. Otherwise a prefix that the other members refuse would
+   * fill the rest of the store through this member.
    */
   #takesInDoubt(put: PutRequest, bytes: number, count: PrefixCount): boolean {
     const { quotas } = this.#parts;
@@ -218,7 +221,8 @@ function fitsAllowance(
   const { growthBytesMax, leasedKeyBytesMax, allowanceShare, allowanceBytesMin } =
     limits.fullPrefix;
   const isNew = valueBytes === undefined;
-  // If the key does not exist, the store answers either flag with etcd's own error.
+  // If the key does not exist, the store answers `ignore_value` and `ignore_lease` with etcd's own
+  // error.
   if (put.ignoreValue || (isNew && put.ignoreLease)) return true;
   if (isNew && put.lease === 0n) return false;
   const share = isNew

@@ -19,7 +19,7 @@ import { scanPacing } from '../../state/mvcc/version-scan.ts';
 type PrefixQuotasParts = {
   /** The current store; a snapshot from the leader replaces it. */
   readonly store: () => MvccStore;
-  /** What counts against the backend quota. */
+  /** The size of the store, as it counts against `--quota-backend-bytes`. */
   readonly storeBytes: () => number;
   readonly backendQuotaBytes: number | undefined;
   readonly clock: Clock;
@@ -28,11 +28,14 @@ type PrefixQuotasParts = {
 };
 
 /**
- * What a member knows of a prefix besides its counts. Unlike the counts, it survives a snapshot.
+ * What a member knows of a prefix besides its usage. It is kept when a snapshot from the leader
+ * replaces the store, whereas the usage is counted again.
  */
 type Standing = { level: Level; isHistoryLimited: boolean; refusals: number };
 
-/** The levels of usage, from the highest, each with the share of the quota at which it begins. */
+/**
+ * The levels of usage, from the highest, each with the fraction of the quota at which it begins.
+ */
 const levels = [
   { share: 1, severity: 'warn', message: 'a prefix has reached its quota' },
   { share: nearlyFullShare, severity: 'warn', message: 'a prefix is near its quota' },
@@ -40,14 +43,18 @@ const levels = [
 ] as const;
 type Level = (typeof levels)[number];
 /**
- * A level ends only this far below its share, because the usage of a full prefix keeps crossing its
- * quota.
+ * A level ends only when the usage is this far below the level's beginning. Otherwise the level
+ * would keep changing, because the usage of a full prefix keeps crossing its quota.
  */
 const levelMargin = 0.02;
 
 /**
- * The prefix quotas that are declared on this member. It makes the store count their usage, and
- * reports their state.
+ * The quotas for key prefixes that `--prefix-quota-file` declares on this member. This class makes
+ * the store count each prefix's usage, which begins with a scan of its keys, and reports their
+ * state.
+ *
+ * A prefix is "full" when it has reached its quota. It is "limited for its history" when its old
+ * revisions take up much of a nearly full store; it may then write very little.
  */
 export class PrefixQuotas {
   /** Why the file was not loaded; empty if it was. */
@@ -56,7 +63,7 @@ export class PrefixQuotas {
   #quotas: readonly PrefixQuota[] = [];
   #standings = new Map<string, Standing>();
   #enforced = 0;
-  /** The store that counts `#quotas`. */
+  /** The store that has been told to count the usage of `#quotas`. */
   #store: MvccStore | undefined;
   #isScanning = false;
   #changes = 0;
@@ -105,7 +112,7 @@ export class PrefixQuotas {
     void this.#scan();
   }
 
-  /** The share of the backend quota that is in use. */
+  /** The fraction of the backend quota that is in use. */
   get #storeShare(): number {
     return this.#shareOf(this.#parts.storeBytes());
   }
@@ -144,7 +151,7 @@ export class PrefixQuotas {
     return this.#enforced > 0 && this.#quotas.length >= historyLimit.prefixesMin;
   }
 
-  /** What a prefix may write to a nearly full store until it is counted. */
+  /** The bytes that a prefix may write to a nearly full store until its scan is complete. */
   get doubtfulBytesMax(): number {
     const { uncountedShare } = limits.limitedHistory;
     return (uncountedShare * (this.#parts.backendQuotaBytes ?? 0)) / this.#enforced;
@@ -164,8 +171,9 @@ export class PrefixQuotas {
   }
 
   /**
-   * False once the store is so full that further small writes to a limited prefix would get other
-   * prefixes limited, which have far less history.
+   * Whether a prefix that is limited for its history may still make small writes, such as the
+   * renewals of a leader election. False once the store is so full that those writes would cause
+   * other prefixes, with far less history, to be limited too.
    */
   hasRoomForRenewals(count: PrefixCount): boolean {
     const { marginShare, lastShare } = historyLimit;
@@ -195,7 +203,10 @@ export class PrefixQuotas {
     this.#standingOf(quota).refusals += 1;
   }
 
-  /** With `readable`, only the prefixes that lie wholly in it. */
+  /**
+   * Returns the usage of each prefix. With `readable`, it returns only the prefixes that lie wholly
+   * within those key ranges.
+   */
   report(readable?: KeyRanges): QuotaUsage[] {
     const isShown = ({ key }: PrefixCount) => readable?.hasRange(key, prefixEnd(key)) ?? true;
     return (this.usage?.counts ?? []).filter(isShown).map((count) => ({
@@ -249,7 +260,7 @@ export class PrefixQuotas {
         if (left.length === 0) this.#changes += 1;
       }
     } catch (error) {
-      // The next check goes on from the same key.
+      // The next `check` resumes the scan from the same key.
       if (!isEtcdError(error, 'Stopped')) log.warn('failed to count a prefix', { error });
     } finally {
       this.#isScanning = false;
@@ -260,8 +271,9 @@ export class PrefixQuotas {
     await pace.rest();
     const store = this.#parts.store();
     if (store.ahead.isWorthwhile) await store.ahead.query(count.scan, limits.slowGetKeysMax);
-    // A long entry's changes are counted as it makes them, but a scan would still read the state
-    // before that entry. So the scan waits.
+    // A log entry that changes many keys is applied over several turns of the event loop. Its
+    // changes are counted as it makes them, but a scan would still read the state before that
+    // entry. So the scan waits.
     while (store.longWrite !== undefined) await store.longWrite;
     const isCurrent = store === this.#parts.store() && this.usage?.find(count.key) === count;
     if (isCurrent) store.advanceScan(count.scan, this.#parts.clock);

@@ -6,8 +6,8 @@ import type { Answer } from '../../consensus/consensus.ts';
 import type { Access, ServiceCall } from './access.ts';
 
 /**
- * The caller must make sure that all members run 0.10 or later, because this entry stops any other
- * member.
+ * Proposes an entry that raises the store's revision. The caller must make sure that all members
+ * run 0.10 or later, because this entry stops any other member.
  */
 export async function raiseRevision(
   { revision }: RaiseRevisionRequest,

@@ -68,7 +68,7 @@ async function* inKeyOrder(
   pageBytesTarget: number,
   readBytes: number,
 ): AsyncGenerator<Pages, void, undefined> {
-  /** The entries that are read and in no page yet. */
+  /** The key-values that have been read and are not yet part of a page. */
   let chunks: Uint8Array[] = [];
   let length = 0;
   let pageKeys = FIRST_PAGE_KEYS;

@@ -16,7 +16,7 @@ export type ReconfigView = {
  * quorum, judging by which members have ever started and which are reachable now.
  */
 
-/** The new member counts for the quorum but not as started, nor as reachable. */
+/** The new member enlarges the quorum, but counts neither as started nor as reachable. */
 export function checkAdd(view: ReconfigView, isLearner: boolean): void {
   const voters = view.members.filter((member) => !member.isLearner);
   const votersAfter = voters.length + (isLearner ? 0 : 1);
@@ -44,9 +44,10 @@ export function checkRemove(view: ReconfigView, id: bigint): void {
 }
 
 /**
- * True if the quorum after this removal needs a founder that has not published its client URLs.
- * Such a founder joins only once there is a leader (bootstrap/peer-verdicts.ts), so there would
- * never be one again. This holds without `--strict-reconfig-check` too.
+ * True if the quorum after this removal needs an initial member of the cluster that has not yet
+ * published its client URLs. Such a member joins only once there is a leader
+ * (bootstrap/peer-verdicts.ts), so the cluster could never elect a leader again. This check applies
+ * without `--strict-reconfig-check` too.
  */
 export function needsAbsentFounder(members: readonly Member[], removedId: bigint): boolean {
   const isAbsent = (member: Member) => hasStarted(member) && member.clientUrls.length === 0;

@@ -37,8 +37,12 @@ type ReplicaServiceOptions = {
 const holdStepMs = 20;
 
 /**
- * Serves a replica's follower and its promotion. Only a replica proposes their entries, so they
- * never reach the log of a cluster whose members may be Go etcd or an earlier release.
+ * The RPCs of a replica, which is a cluster that is a live copy of another cluster, its source.
+ * They serve the "follower", which here is not raft's but the process that replays the source's
+ * changes, and the promotion, which makes the replica an ordinary cluster.
+ *
+ * Only a replica proposes the log entries of these RPCs. So the entries never reach the log of a
+ * cluster whose members may be Go etcd or an earlier release.
  */
 export class ReplicaService {
   readonly #options: ReplicaServiceOptions;
@@ -103,8 +107,9 @@ export class ReplicaService {
   }
 
   /**
-   * Waits while a promotion holds off the follower. The hold only saves the promotion some retries.
-   * Correctness does not depend on it, and the applier does not enforce it.
+   * Waits while a promotion under way has asked for a pause of the follower's changes (a hold). The
+   * hold only saves the promotion some retries. Correctness does not depend on it, and the applier
+   * does not enforce it.
    */
   async #waitForHold(steps: readonly Step[], { signal }: ServiceCall): Promise<void> {
     const { role, clock } = this.#options;
@@ -133,7 +138,7 @@ export class ReplicaService {
   }
 }
 
-/** Refuses what the applier could only apply in part. */
+/** Refuses a step of the replay that the applier could apply only in part. */
 function checkStep({ revision, leases, hold }: Step): void {
   if (hold !== undefined && hold.ms > limits.replay.holdMsMax)
     throw invalid('the hold is too long');

@@ -1,15 +1,19 @@
 import type { Clock } from '../../../base/clock.ts';
 
-/** How long the evidence must span. This and the times below are in election timeouts. */
+/**
+ * The least time between the first and the last piece of evidence. This and the times below are in
+ * election timeouts.
+ */
 const SPAN = 0.75;
 /** A drain begins only on fresh evidence, and then survives a few lost or late answers. */
 const EXPIRY = { toBegin: 1, toContinue: 3 };
 
 /**
- * What a member that cannot serve has learned about the other members. One piece of evidence is not
- * enough. When a quorum returns, the others may serve a moment before this member does, and a
- * paused member answers old questions all at once. So the pieces of evidence must span most of an
- * election timeout.
+ * Collects evidence that another member serves. A member that cannot serve needs such evidence
+ * before it drains, that is, sends its clients elsewhere. One piece of evidence is not enough. When
+ * a quorum returns, the others may serve a moment before this member does, and a paused member
+ * answers old questions all at once. So the pieces of evidence must span most of an election
+ * timeout.
  */
 export class ServingEvidence {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -21,7 +25,7 @@ export class ServingEvidence {
     this.#electionTimeoutMs = electionTimeoutMs;
   }
 
-  /** `source` says for the log how it is known that another member serves right now. */
+  /** Records that another member serves right now. `source` says how that is known, for the log. */
   add(source: string): void {
     const nowMs = this.#clock.monotonicMs();
     this.#run = { firstMs: this.#run?.firstMs ?? nowMs, lastMs: nowMs, source };

@@ -23,7 +23,10 @@ export const checksumTask: Task<Bytes | undefined, Bytes> = {
 };
 
 const batchBytes = 512 * 1024;
-/** Enough to keep the thread busy while the event loop serves others. */
+/**
+ * The most batches that may wait for the thread. This many keep the thread busy while the event
+ * loop serves other clients.
+ */
 const batchesMax = 8;
 
 /** A snapshot's SHA-256, computed on a thread while the event loop builds and sends the file. */
@@ -49,7 +52,7 @@ export class ThreadChecksum {
     this.#filled += blob.length;
   }
 
-  /** Undefined if the thread has gone. */
+  /** Returns the SHA-256, or undefined if the thread has ended. */
   digest(): Promise<Uint8Array | undefined> {
     this.#send();
     return this.#slot.run(undefined);

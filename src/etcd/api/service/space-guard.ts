@@ -17,7 +17,7 @@ export const waitingBound: PendingLimits = {
 export type SpaceGuardOptions = {
   readonly consensus: Consensus;
   readonly sizeBytes: () => number;
-  /** Undefined: no quota. */
+  /** Undefined if there is no quota. */
   readonly quotaBytes: number | undefined;
   /** This member's NOSPACE alarm is set already. */
   readonly hasAlarm: () => boolean;

@@ -56,7 +56,7 @@ function mayOverlap(ops: readonly RequestOp[]): boolean {
   return hashes.size < ops.length;
 }
 
-/** A nested transaction may use what its parent left of the budget. */
+/** A nested transaction may have only as many operations as its parent has left of `opsMax`. */
 function checkTxnShape(request: TxnRequest, opsMax: number, depth: number): void {
   const { compare, success, failure } = request;
   const ops = Math.max(compare.length, success.length, failure.length);

@@ -9,7 +9,7 @@ export type { WatchCreate, WatchStream };
 
 const smallestKey = Uint8Array.of(0);
 
-/** Checks permissions for watches and leaves everything else to the hub. */
+/** Checks permissions for watches and leaves everything else to `WatchHub`. */
 export class WatchService {
   readonly #hub: WatchHub;
   readonly #access: Access;

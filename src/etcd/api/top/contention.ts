@@ -8,7 +8,9 @@ import { resources } from '../../scheduling/meter.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
 import { HeavyHitters, largest } from './heavy-hitters.ts';
 
-/** One hour of periods is kept, in at most 3,072 rows. */
+/**
+ * Usage is summed up in periods of five minutes. One hour of them is kept, in at most 3,072 rows.
+ */
 const periodMs = 300_000;
 const periodsMax = 12;
 const rowsMax = 64;
@@ -28,7 +30,8 @@ function newRow(name: string, resource: string): Row {
 }
 
 /**
- * Remembers who used the shared resources and who waited for them. Cheap calls are not recorded.
+ * Remembers which clients used the member's shared resources, such as event loop time and memory,
+ * and which clients waited for them. Cheap calls are not recorded.
  */
 export class Contention implements SharingMeter {
   /**

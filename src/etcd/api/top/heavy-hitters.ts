@@ -43,7 +43,7 @@ export class HeavyHitters<Row> {
   }
 }
 
-/** The most rows of one table that a response has for each measure. */
+/** A response has at most this many rows of one table for each measure (a column to sort by). */
 export const rowsShownMax = 100;
 
 /** The rows that are among the largest by any of the measures, so that a client can sort them. */

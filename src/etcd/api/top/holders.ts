@@ -25,17 +25,22 @@ const leasesMax = 20_000;
 const rowsMax = 1_024;
 const visitsPerTurn = 5_000;
 /**
- * A slow watcher or a late lease weighs as much as this many others, so that its row is not
- * evicted.
+ * The table of clients evicts the rows with the least weight. A slow watcher or a lease that is
+ * renewed late weighs as much as this many others, so that its client's row stays.
  */
 const troubleWeight = 1_000;
-/** A renewal counts as late after this share of the time to live. Clients renew after a third. */
+/**
+ * A renewal counts as late after this fraction of the time to live. Clients renew after a third.
+ */
 const lateShare = 2 / 3;
 
 type Row = { -readonly [Field in keyof Holder]: Holder[Field] };
 type Held = { readonly name: string; readonly seenMs: number; readonly isRenewed: boolean };
 
-/** Knows which client has each watch stream, and which one granted or last renewed each lease. */
+/**
+ * Tracks for `etcd-ts top` which client has each watch stream, and which one granted or last
+ * renewed each lease.
+ */
 export class Holders {
   readonly #parts: HolderParts;
   readonly #streams = new WeakMap<WatchStream, string>();

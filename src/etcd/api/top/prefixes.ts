@@ -8,7 +8,7 @@ const COLON = 0x3a;
 
 /**
  * The first `depth` prefixes of a key that are longer than `from`, shortest first. A prefix ends
- * with `/` or `:`, but a key's first byte ends none.
+ * with `/` or `:`, but not at the key's first byte: `/a/b` has the prefix `/a/`, and not `/`.
  */
 export function prefixesOf(key: string, depth: number, from = 0): string[] {
   const prefixes: string[] = [];
@@ -23,7 +23,10 @@ export function shownPrefix(prefix: string): string {
   return prefix === '' ? '(no prefix)' : escapedKey(prefix);
 }
 
-/** Names a range. The pages of a list begin at different keys, and all get the list's name. */
+/**
+ * Names a range. A paginated list makes requests that begin at different keys, and all of them get
+ * the same name.
+ */
 export function rangeName(key: string, rangeEnd: string): string {
   if (rangeEnd === '') return key;
   if (rangeEnd === '\0') return key === '\0' ? '*' : `${key} ..`;

@@ -27,8 +27,8 @@ type SpaceParts = {
  */
 const questionsMax = 8;
 /**
- * After a scan, the next one waits this many times as long. A `top` that stays open thus causes
- * scanning for at most a twentieth of the time.
+ * After a scan, the next one waits this many times as long. An `etcd-ts top` that stays open thus
+ * causes scanning for at most a twentieth of the time.
  */
 const pausePerScan = 19;
 const pauseMsMin = 10_000;
@@ -41,7 +41,10 @@ type Question = {
   last?: { readonly report: SpaceReport; readonly compacted: number; readonly dueMs: number };
 };
 
-/** Runs the scans that are asked for, one at a time, and keeps their results. */
+/**
+ * Runs the scans of the store that `etcd-ts top` asks for, to see which prefixes take the space. It
+ * runs one scan at a time, and keeps the results.
+ */
 export class Space {
   readonly #parts: SpaceParts;
   /** Least recently asked first. */

@@ -13,9 +13,12 @@ import { HeavyHitters, largest } from './heavy-hitters.ts';
 import type { Holders } from './holders.ts';
 import { depthByDefault, prefixesOf, rangeName, shownPrefix } from './prefixes.ts';
 
-/** Counting and scanning end this long after the last request from `top`. */
+/** Counting and scanning end this long after the last request from `etcd-ts top`. */
 export const idleTimeoutMs = 60_000;
-/** Five minutes of periods are kept. With six tables per period, that is at most 32,256 rows. */
+/**
+ * Requests are counted in periods of 15 s, and five minutes of periods are kept. With six tables
+ * per period, that is at most 32,256 rows.
+ */
 const periodMs = 15_000;
 const periodsMax = 21;
 const rowsMax = 256;
@@ -45,7 +48,10 @@ function add(row: Row, more: Usage): void {
   row.micros += more.micros;
 }
 
-/** For deciding which rows are kept, one request weighs as much as a kilobyte or a millisecond. */
+/**
+ * Adds usage to a row. A full table evicts the rows with the least weight, and one request weighs
+ * as much as a kilobyte or a millisecond.
+ */
 function count(table: HeavyHitters<Row>, name: string, more: Usage): void {
   add(table.hit(name, more.requests + (more.bytesIn + more.bytesOut + more.micros) / 1_000), more);
 }
@@ -86,7 +92,10 @@ class Period {
 
 type Table = 'users' | 'clients' | 'connections' | 'prefixes' | 'keys' | 'ranges';
 
-/** Counts a member's requests by sender and key, but only while the counts are being asked for. */
+/**
+ * Counts a member's requests by sender and key, but only while `etcd-ts top` keeps asking for the
+ * counts.
+ */
 export class Traffic implements CallObserver {
   isOn = false;
   readonly holders: Holders;
@@ -177,7 +186,7 @@ export class Traffic implements CallObserver {
   }
 }
 
-/** A transaction's compares count only if it ran nothing else. */
+/** A transaction's compares are counted only if the transaction ran no other operation. */
 function countedOperations(all: readonly KeyOperation[]): readonly KeyOperation[] {
   if (all.length < 2) return all;
   const ran = all.filter(({ kind }) => kind !== 'compare');

@@ -144,7 +144,10 @@ class TracedReply implements Reply {
     this.#reply.fail(error);
   }
 
-  /** The inner span is created at the end, when it is known whether etcd would have one. */
+  /**
+   * The inner span (the child span for the call's work) is created at the end, when it is known
+   * whether etcd would have one.
+   */
   ended(error: unknown): void {
     const name = error instanceof EtcdError ? error.name : '';
     const isServed =
