@@ -23,7 +23,7 @@ import { withDiscoveredCluster, withDnsCluster } from './initial-members.ts';
 import { checkFirstStart, checkVersions, joinIdentity, peerQueries } from './join-cluster.ts';
 import { type Identity, initialLog, initialMembersIn, newClusterIdentity } from './new-cluster.ts';
 
-/** The log position of the state on disk; zeros for an empty state. */
+/** The log position of the state, which is the member's store on disk; zeros for an empty state. */
 export type StatePosition = {
   readonly index: number;
   readonly term: number;
@@ -115,7 +115,7 @@ async function create(
   };
 }
 
-/** As in etcd, a new log is made beside its folder and then renamed. */
+/** As in etcd, a new WAL is written in a temporary folder beside its place, and then renamed. */
 async function createLog(
   { dir, disk, walOptions }: BootOptions,
   metadata: Uint8Array,
@@ -185,9 +185,9 @@ async function restart(options: BootOptions): Promise<Boot> {
 type LogAtMarker = { readonly opened: OpenedWal; readonly marker: Position };
 
 /**
- * The usual start, which verifies the log only once. It guesses the newest snapshot marker, and the
- * replay confirms the guess. Anything unusual is left to `openLog`, which also names the cause of a
- * failure.
+ * The usual start, which verifies the WAL only once. It guesses the newest snapshot marker (the WAL
+ * record that names a snapshot's index), and reading the WAL confirms the guess. Anything unusual
+ * is left to `openLog`, which also names the cause of a failure.
  */
 async function maybeOpenAtGuess(options: BootOptions): Promise<LogAtMarker | undefined> {
   const { dir, disk, state, log, walOptions } = options;
@@ -239,7 +239,10 @@ async function openLog({ dir, disk, state, log, walOptions }: BootOptions): Prom
   return { opened, marker };
 }
 
-/** Also checked when joining: a lower learner limit would reject changes that the others accept. */
+/**
+ * A joining member checks this too. With a lower learner limit than the other members, it would
+ * reject membership changes that they accept.
+ */
 function checkLearners({ learnersMax }: Config, learners: number): void {
   if (learners > learnersMax) throw new Error('membership: too many learner members in cluster');
 }
@@ -256,7 +259,10 @@ function isBehind(
   return opened.entries[state.index - marker.index - 1]?.term !== state.term;
 }
 
-/** True if the founding write was torn: it holds the first entries and then their hard state. */
+/**
+ * True if the first write of a new cluster's log was torn. That write holds the entries that add
+ * the initial members, and then their hard state.
+ */
 function wasNotFounded({ hardState }: OpenedWal, state: StatePosition): boolean {
   return state.index === 0 && hardState.term === 0 && hardState.commit === 0;
 }

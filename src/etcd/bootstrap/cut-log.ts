@@ -1,4 +1,7 @@
-/** Cuts a member's log at its first hole. A disk that lies about syncs can leave such a hole. */
+/**
+ * Cuts a member's WAL at its first hole, which is a missing or damaged record that has further
+ * records after it. A disk that lies about syncs can leave such a hole.
+ */
 import { rm, truncate } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { LogHole } from '../../base/reports/exit-reason.ts';
@@ -54,8 +57,8 @@ export async function withLogHole(
 ): Promise<unknown> {
   const hole = causesOf(error).find((one) => one instanceof WalCorruptError);
   if (hole === undefined) return error;
-  // The start may have met the hole while it read only the snapshot markers. That error names no
-  // last good entry, so the log is read again.
+  // The start may have met the hole while it read only the WAL's snapshot records. That error names
+  // no last good entry, so the log is read again.
   const again = await Wal.read(dir.wal, applied, disk).catch((second: unknown) => second);
   // If the hole is in a segment before the applied index, a cut keeps only what the store has.
   const isReached = again instanceof WalCorruptError && again.path === hole.path;

@@ -15,8 +15,9 @@ export type ClaimedIdentity = {
 };
 
 /**
- * True if the log has never seen an elected leader, whose terms start at 2. That fits a new
- * founder, a restored snapshot and a wiped disk alike; only the peers can tell them apart.
+ * True if the log has never seen an elected leader, whose terms start at 2. That fits an initial
+ * member of a new cluster, a restored snapshot and a wiped disk alike; only the peers can tell them
+ * apart.
  */
 export function hasSeenNoLeader(
   boot: Pick<Boot, 'hardState' | 'entries' | 'snapshotIndex'>,

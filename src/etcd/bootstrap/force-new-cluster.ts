@@ -48,8 +48,8 @@ export async function forceNewCluster(boot: Boot, applied: ConfState, log: Log):
 }
 
 /**
- * Closes the log and throws if this member's removal is applied or logged. Its id can never be
- * added again, so removing the others would leave a cluster without members.
+ * Closes the log and throws if this member's removal is applied or logged. A removed id can never
+ * be added again, so removing the others would leave a cluster without members.
  */
 export async function refuseRemoved(boot: Boot, isApplied: boolean): Promise<void> {
   const removesSelf = ({ type, data }: Entry): boolean => {
@@ -66,7 +66,10 @@ export async function refuseRemoved(boot: Boot, isApplied: boolean): Promise<voi
 
 type Kind = 'voter' | 'learner';
 
-/** The members after `entries`, by id. Rejected changes count too: removing twice is harmless. */
+/**
+ * The members after `entries`, by id. A member whose addition raft rejected is included too,
+ * because removing a member that does not exist is harmless.
+ */
 function membersAfter(applied: ConfState, entries: readonly Entry[]): ReadonlyMap<bigint, Kind> {
   const members = new Map<bigint, Kind>();
   for (const id of applied.voters) members.set(id, 'voter');

@@ -48,7 +48,10 @@ const MEMBERS_TIMEOUT_MS = 10_000;
 /** A cluster gets its version shortly after its first election. */
 const VERSION_ATTEMPTS_MAX = 20;
 const VERSION_STEP_MS = 500;
-/** Founding members query each other only to detect a mistake, so their timeout is short. */
+/**
+ * The initial members of a new cluster query each other only to detect a mistake, so their timeout
+ * is short.
+ */
 const CHECK_TIMEOUT_MS = 1_000;
 
 /**
@@ -105,7 +108,8 @@ function unequalAdvice(
 
 /**
  * Checks, before anything is written, that a founding member's disk was not wiped after the cluster
- * formed. Peers that do not answer now are asked again before it takes part (startup-gate.ts).
+ * formed. Peers that do not answer now are asked again before the member takes part in raft
+ * (startup-gate.ts).
  */
 export async function checkFirstStart(claimed: ClaimedIdentity, ask: PeerQueries): Promise<void> {
   const verdicts = new PeerVerdicts(claimed, true);
@@ -149,8 +153,8 @@ export async function checkVersions(
 }
 
 /**
- * Servers before 3.5 stop at the entry that publishes our client URLs. The cluster version 3.0 only
- * means "not known yet".
+ * Servers before 3.5 stop when they apply the log entry that publishes our client URLs. The cluster
+ * version 3.0 only means "not known yet".
  */
 function isOfOldEtcd(version: EtcdVersion): boolean {
   const isKnown = compareVersions(version, oldestClusterVersion) > 0;

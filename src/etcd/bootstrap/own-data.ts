@@ -51,7 +51,8 @@ function ownerOfCopy(started: StartedMember): string | undefined {
   const isAdvertised = ({ peerUrls }: Member): boolean =>
     peerUrls.some((url) => advertisePeerUrls.includes(url));
   const self = members.find(({ id }) => id === memberId);
-  // If the name matches, the member may only have been given another member's former address.
+  // If the name matches, the directory is not taken for a copy: the member may just have been given
+  // another member's former address.
   if (self === undefined || self.name === name || isAdvertised(self)) return undefined;
   const owner = members.find(isAdvertised);
   if (owner === undefined) return undefined;

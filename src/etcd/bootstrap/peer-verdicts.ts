@@ -102,7 +102,8 @@ export class PeerVerdicts {
     const { memberId, members, dataDir } = this.#claimed;
     const problem = earlierRunRefusal(this.#claimed, said);
     if (problem !== undefined || !this.#hasFormed) return problem;
-    // In so small a cluster every quorum includes this member, so it has voted before.
+    // The cluster is so small that every quorum includes this member. There was an election, so
+    // this member has voted before.
     return members.length - 1 <= this.#needed ? alreadyBootstrapped(memberId, dataDir) : undefined;
   }
 

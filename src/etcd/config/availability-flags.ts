@@ -3,9 +3,9 @@ import { type Flag, flagsOf } from './flag.ts';
 const features = flagsOf('Features');
 
 /**
- * Flags that etcd and our older releases lack, and that a pod must be able to set whichever image
- * it runs. Each flag can therefore also be given as a variable with the prefix `ETCDTS_`, which
- * those programs ignore.
+ * etcd and our older releases lack these flags, and would refuse to start with them. A pod must be
+ * able to set them whichever image it runs. So each flag can also be given as an environment
+ * variable with the prefix `ETCDTS_`, which those programs ignore.
  */
 export const availabilityFlags: readonly Flag[] = [
   features(

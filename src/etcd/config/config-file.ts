@@ -130,7 +130,10 @@ class FileReader {
   }
 }
 
-/** Sorts keys as etcd's YAML-to-JSON step does, but old names first so that current ones win. */
+/**
+ * Sorts the keys by name, as etcd's YAML-to-JSON step does. Keys with an outdated name come first,
+ * so that a key with the current name overrides them.
+ */
 function inOrderOfNames(values: object): readonly (readonly [string, unknown])[] {
   const sortRank = (name: string): number => (name.startsWith(oldPrefix) ? 0 : 1);
   return Object.entries(values).sort(([a], [b]) => sortRank(a) - sortRank(b) || (a < b ? -1 : 1));

@@ -446,8 +446,9 @@ function readAvailability(settings: Settings) {
 }
 
 /**
- * The comparison of members has two halves: a periodic check and a check after compactions. etcd
- * has a setting of its own for each. If that setting is given, on or off, it replaces that half.
+ * `--compare-members-time` turns on two checks: a periodic one, and one after compactions. etcd has
+ * its own check and its own setting for each of the two. If such a setting is given, whether on or
+ * off, it replaces our corresponding check.
  */
 function readCorruptionChecks(settings: Settings) {
   const comparison: ComparisonSettings = {

@@ -19,7 +19,7 @@ export type GateName = keyof typeof table;
 export type FeatureGates = Readonly<Record<GateName, boolean>>;
 
 const gateNames = Object.keys(table) as GateName[];
-/** These set every gate of a stage that is not set explicitly. */
+/** These pseudo-gates set all gates of one stage, except for the gates that are set by name. */
 const wholeStages: Partial<Record<GateName, string>> = { AllAlpha: 'ALPHA', AllBeta: 'BETA' };
 
 /** Parses `A=true,B=false`, ignoring spaces around names and values. */

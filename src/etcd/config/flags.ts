@@ -15,7 +15,7 @@ export type ArgumentsRead = {
   readonly wantsHelp: boolean;
   readonly wantsVersion: boolean;
   readonly configFile: string;
-  /** The first thing that is neither a flag nor a flag's value. */
+  /** The first argument that is neither a flag nor a flag's value. */
   readonly positional: string | undefined;
   /** The given flags in order, with their values already validated. */
   readonly given: readonly GivenFlag[];

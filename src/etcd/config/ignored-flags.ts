@@ -22,7 +22,7 @@ const deprecations: ReadonlyMap<string, string> = new Map([
   ],
 ]);
 
-/** `from` is how the user spelled it. */
+/** `from` is the flag or variable as the user spelled it. */
 export function ignoredWarning({ name }: Flag, from: string): string {
   return deprecations.get(name) ?? `${from} has no effect in this server`;
 }

@@ -1,6 +1,10 @@
 /**
  * Limits shared by the server's modules, each with its reason. Flags override those that etcd lets
  * users set.
+ *
+ * A "turn" is one turn of the event loop. A "slice" is the part of a long task that runs without
+ * yielding to the event loop. A "checkpoint" of the store is a state that is known to be on disk.
+ * The "history" is the store's table of all revisions that are not yet compacted.
  */
 export const limits = Object.freeze({
   // requests
@@ -11,10 +15,10 @@ export const limits = Object.freeze({
   /** etcd warns above this `--max-request-bytes`: one request then fills many raft messages. */
   requestBytesRecommended: 10 * 1024 * 1024,
   /**
-   * Bounds one call by which a replica's follower replays changes. `stepsMax` stays well below
-   * `commitApplyGapMax`. A revision of the source is one entry, so it may exceed
-   * `--max-request-bytes`, up to `bytesMax`. That plus `raftInflightBytesMax` stays within
-   * `peerStreamUnsentBytesMax`.
+   * Bounds one call that replays another cluster's changes on a replica (a live copy of that
+   * cluster). `stepsMax` stays well below `commitApplyGapMax`. A revision of the other cluster is
+   * one entry, so it may exceed `--max-request-bytes`, up to `bytesMax`. The sum of `bytesMax` and
+   * `raftInflightBytesMax` stays within `peerStreamUnsentBytesMax`.
    */
   replay: Object.freeze({ stepsMax: 1_000, bytesMax: 48 * 1024 * 1024, holdMsMax: 10_000 }),
   /** etcd's `--max-txn-ops`. */
@@ -58,8 +62,8 @@ export const limits = Object.freeze({
   /** Larger responses are not decoded again for the slow-request log line. */
   timedResponseBytesMax: 4 * 1024 * 1024,
   /**
-   * Callers waiting for a linearizable read barrier at one member; they share rounds, so this only
-   * bounds memory.
+   * The most callers that may wait for a read barrier at one member. Many callers share one
+   * ReadIndex request, so this limit only bounds memory.
    */
   pendingReadBarriersMax: 100_000,
   /** Forwarded proposals held during a leadership transfer, which takes milliseconds. */
@@ -93,9 +97,9 @@ export const limits = Object.freeze({
     /** A response up to this size does not wait behind the large responses of its connection. */
     smallBytes: 4 * 1024,
     /**
-     * How many long responses are built at once. Each holds its partial result and a pinned view.
-     * The higher bounds apply if no response is being built yet for the connection, or for the
-     * client's host.
+     * How many long responses are built at once. Each holds its partial result and a pinned view of
+     * the store (a read transaction that stays open). The higher bounds apply if no response is
+     * being built yet for the connection, or for the client's host.
      */
     buildsMax: Object.freeze({ any: 4, firstOfConnection: 8, firstOfHost: 16 }),
     /** While work waits for memory, a response that is not read for this long may be ended. */
@@ -117,7 +121,7 @@ export const limits = Object.freeze({
      */
     growthBytesMax: 4 * 1024,
     /**
-     * How much all small writes together may add. It is a share of the prefix's usage and not of
+     * How much all small writes together may add. It is a fraction of the prefix's usage and not of
      * its quota, so that it still suffices after the quota was lowered below the usage.
      */
     allowanceShare: 0.1,
@@ -127,8 +131,8 @@ export const limits = Object.freeze({
   limitedHistory: Object.freeze({
     keyBytesMax: 4 * 1024,
     /**
-     * A share of the backend quota. That is 32 KiB of 2 GiB, enough to renew the Leases of several
-     * hundred nodes.
+     * A fraction of the backend quota. With a quota of 2 GiB it is 32 KiB, enough to renew the
+     * Leases of several hundred Kubernetes nodes.
      */
     backendShare: 2 ** -16,
     bytesMin: 16 * 1024,
@@ -193,7 +197,9 @@ export const limits = Object.freeze({
    * entries are dropped on a slow link and have to be sent again.
    */
   raftInflightBytesMax: 16 * 1024 * 1024,
-  /** How long a new commit index waits for entries to piggyback on. */
+  /**
+   * How long the leader waits for new entries that can carry a new commit index to the followers.
+   */
   raftCommitNewsMs: 1,
   /**
    * How long a read waits for the quickest followers before all are asked. Node's timers count
@@ -208,8 +214,9 @@ export const limits = Object.freeze({
   /** An entry that may visit more keys is applied in slices of this size. */
   applySliceKeysMax: 1_000,
   /**
-   * The number of responses that may be read after their entries were applied. Beyond that number,
-   * a response is read while its entry is applied.
+   * The response of a write, such as the previous values of a large deletion, can be read from the
+   * store after the entry is applied. This many such reads may be under way. Beyond that number, a
+   * response is read while its entry is applied.
    */
   lateAnswersMax: 64,
   /** Entries prefetched and applied at a time while pages have to be read from disk. */
@@ -247,7 +254,10 @@ export const limits = Object.freeze({
    * being read for `refusedMs`, unless the free space grows.
    */
   snapshotRoom: Object.freeze({ spareBytes: 16_000_000, stepBytes: 4_000_000, refusedMs: 60_000 }),
-  /** Committed changes that are worth a sync before the next checkpoint. */
+  /**
+   * On a fast disk, the store is synced ahead of the next checkpoint once this many changes are
+   * committed.
+   */
   flushedChangesMin: 4_000,
   /** Database file growth that triggers an early checkpoint, which makes freed pages reusable. */
   checkpointGrowthBytesMax: 64 * 1024 * 1024,
@@ -263,9 +273,14 @@ export const limits = Object.freeze({
     keysBytes: 8 * 1024 * 1024,
     partChangesMax: 4_000,
   }),
-  /** With more than this pending, applying pauses until a commit ends. */
+  /**
+   * With more than this many bytes of writes waiting for lmdb, applying pauses until a commit ends.
+   */
   pendingBacklogBytesMax: 24 * 1024 * 1024,
-  /** Delay of a commit that nothing else starts. Under load a checkpoint comes earlier. */
+  /**
+   * Pending writes are committed after this long at the latest. Under load, a checkpoint commits
+   * them earlier.
+   */
   pendingWriteMs: 2_000,
   /** Cache of recently committed or read records, served without going to lmdb. */
   readCacheBytesMax: 9 * 1024 * 1024,
@@ -307,8 +322,9 @@ export const limits = Object.freeze({
   /** The keys per slice of a long list from disk. The number grows while the disk is quick. */
   slowListKeys: Object.freeze({ min: 16, max: 512, quickMs: 20 }),
   /**
-   * The store counts as disk-bound for up to `keptMs` after a sample with `faultsMin` faults. If it
-   * fits into memory, the first such sample must also have blocked the event loop for `blockedMs`.
+   * The store counts as disk-bound (its pages must be read from the disk) for up to `keptMs` after
+   * a sample with `faultsMin` faults. If it fits into memory, the first such sample must also have
+   * blocked the event loop for `blockedMs`.
    */
   pageWaits: Object.freeze({
     sampleMs: 50,
@@ -382,12 +398,15 @@ export const limits = Object.freeze({
   watchCatchUpBytesTarget: 4 * 1024 * 1024,
   /** Watchers that share one read of history (etcd's batch). */
   watchCatchUpWatchersMax: 512,
-  /** Watchers that get a batch as it is applied. The others read it from the history, in slices. */
+  /**
+   * The most watchers that get events as the entries are applied. Further watchers read the events
+   * from the history, in slices.
+   */
   watchFanOutMax: 2_000,
   // store
   /**
-   * Store file growth after which a compaction waits for a checkpoint. It is small because WAL
-   * writes queue behind the checkpoint's disk writes.
+   * If the store's file has grown by this much, a compaction waits for a checkpoint. The bound is
+   * small because WAL writes queue behind the checkpoint's disk writes.
    */
   compactionGrowthBytesMax: 4 * 1024 * 1024,
   /** Records that one step of a compaction reads or deletes, and the bytes that it reads. */
@@ -427,7 +446,10 @@ export const limits = Object.freeze({
   peerSmallRequestBytesMax: 64 * 1024,
   /** Responses to the small peer requests; enough for a list of thousands of members. */
   peerSmallAnswerBytesMax: 16 * 1024 * 1024,
-  /** Senders that are not members yet and are answered by POST /raft; the oldest is evicted. */
+  /**
+   * The most senders that are not yet members and get their answers by POST /raft. The oldest is
+   * forgotten first.
+   */
   peerRemotesMax: 64,
   /** Snapshots under way to all peers together (etcd's bound); a further one counts as failed. */
   peerSnapshotsMax: 16,
@@ -482,9 +504,15 @@ export const limits = Object.freeze({
   snapFilesKeptDefault: 5,
   /** Chunk size for reading, hashing and streaming a database image (etcd sends 32 KiB). */
   bboltChunkBytes: 256 * 1024,
-  /** One transaction of an import that is no bulk load, such as a salvage. */
+  /**
+   * One transaction of an import that writes record by record, as the salvage of a damaged store
+   * does.
+   */
   importStep: Object.freeze({ records: 2_000, bytes: 4 * 1024 * 1024 }),
-  /** The part of an index that a bulk load sorts in memory: about a million keys of 40 bytes. */
+  /**
+   * A bulk load fills a new store in key order. It sorts this much of an index in memory: about a
+   * million keys of 40 bytes.
+   */
   bulkLoadBytesMax: 96 * 1024 * 1024,
   /** A bulk load checks its memory, and hands pages to the disk, after this much. */
   bulkLoadStep: Object.freeze({ records: 500, bytes: 1024 * 1024 }),
@@ -542,7 +570,10 @@ export const limits = Object.freeze({
   http2HeaderListBytesMax: 64 * 1024,
   /** A header block before decoding, with its CONTINUATION frames. */
   http2HeaderBlockBytesMax: 64 * 1024,
-  /** Four full frames make the largest block; more of them are a flood of small or empty ones. */
+  /**
+   * The largest header block fits into four full frames. More frames than this limit are a flood of
+   * small or empty ones.
+   */
   http2ContinuationFramesMax: 32,
   /**
    * Streams open at once on one connection, whatever `--max-concurrent-streams` allows (etcd's
@@ -610,7 +641,9 @@ export const limits = Object.freeze({
   grpcPingStrikesMax: 2,
 });
 
-/** The same limits with other values: a simulated member gets ones that a small run reaches. */
+/**
+ * The type of `limits` with any values. A simulated member gets limits that a short test reaches.
+ */
 export type Limits = Numbers<typeof limits>;
 
 type Numbers<T> = { readonly [K in keyof T]: T[K] extends number ? number : Numbers<T[K]> };

@@ -48,7 +48,9 @@ export function parseUrlList(texts: readonly string[]): Parsed<readonly MemberUr
   return parsed(urls);
 }
 
-/** The same list without repeated URLs: command line flags drop them, config files do not. */
+/**
+ * Returns the list without repeated URLs. Command line flags drop repeats, but config files do not.
+ */
 export function uniqueUrls(urls: readonly MemberUrl[]): readonly MemberUrl[] {
   return urls.filter((url, at) => urls.findIndex((other) => other.text === url.text) === at);
 }

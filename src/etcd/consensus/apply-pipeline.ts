@@ -19,7 +19,7 @@ import type { StateMachine } from './loop.ts';
 import type { Proposals } from './proposals.ts';
 import type { SnapshotPolicy } from './snapshot-policy.ts';
 
-/** Acts on the entries whose effects reach beyond the state; `ReplicatedLog` in a member. */
+/** Acts on the entries that affect more than the store. In a member, this is `ReplicatedLog`. */
 export interface PipelineOwner {
   /** A membership change was applied, or rejected if its node id is 0n. */
   confChangeApplied(change: ConfChange): void;
@@ -48,8 +48,9 @@ type PipelineOptions = {
 };
 
 /**
- * If a slice of a long entry takes longer than this, for example because the store waits for its
- * disk, the next slice gets half as many keys.
+ * A long entry, such as a deletion of many keys, is applied in slices, one per turn of the event
+ * loop. If a slice takes longer than this, for example because the store waits for its disk, the
+ * next slice gets half as many keys.
  */
 const SLICE_MS = 8;
 
@@ -104,8 +105,8 @@ export class ApplyPipeline implements StateMachine {
   async #applyLong(entry: Entry, nowMs: number): Promise<number> {
     const { state, proposals, hub, clock, turns, timing, scheduler, sliceKeysMax } = this.#options;
     const { applier, backend } = state.current;
-    // Yield first, so that checkpoints and snapshots that waited for the previous long entry can
-    // begin before this one does.
+    // Yield first, so that checkpoints (syncs of the store) and snapshots that waited for the
+    // previous long entry can begin before this one does.
     await turns.yieldToLoop();
     const long = applier.beginLong(entry, {
       isAwaited: (requestId) => proposals.isAwaited(requestId),

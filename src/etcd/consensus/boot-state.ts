@@ -18,7 +18,8 @@ export type Boot = {
   /** True if only the peers can tell whether this member ran before; see first-start-check.ts. */
   readonly hasSeenNoLeader: boolean;
   /**
-   * The first revision of the cluster being joined, and later this member's; see first-revision.ts.
+   * The revision at which the cluster's store began; see first-revision.ts. A joining member learns
+   * it from its peers.
    */
   readonly firstRevision?: number | undefined;
 };

@@ -37,7 +37,8 @@ export type ConsensusStatus = {
 };
 
 /**
- * Says why, and for how long, a member has been unable to serve for longer than an election takes.
+ * An outage is a time in which a member cannot serve, and that lasts longer than an election. This
+ * says why the member cannot serve, and for how long.
  */
 export type Outage = {
   readonly cause: OutageCause;
@@ -90,7 +91,7 @@ export interface Consensus {
   /** True if every acknowledged write is applied here, so a read needs no barrier. */
   readonly canReadNow: boolean;
   readonly health: Health;
-  /** While this is set, it is thrown at every request that needs the leader or the log. */
+  /** While this error is set, every request that needs the leader or the log fails with it. */
   readonly refusal: OutageError | undefined;
   /**
    * Sets or clears `refusal`. Waiting requests fail too, and those that may still take effect get a
@@ -135,7 +136,10 @@ export interface Consensus {
    * function.
    */
   onChange(listener: () => void): () => void;
-  /** True if this member leads, has not paused, and has recently heard from a quorum. */
+  /**
+   * True if this member leads, its process has not been paused, and has recently heard from a
+   * quorum.
+   */
   hasLeaderLease(nowMs: number): boolean;
   /**
    * Confirms that this member leads. False if another member leads or no quorum answers in time.

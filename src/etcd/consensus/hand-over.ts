@@ -32,8 +32,8 @@ export class HandOver {
   #damageAttempts = 0;
   #damageGapMs = 0;
   /**
-   * Chooses the next target. It is not reset with the term, because two damaged members could then
-   * choose each other forever.
+   * Counts the transfers for damage, to choose the next target in rotation. It is not reset with
+   * the term, because two damaged members could then choose each other forever.
    */
   #damageTurn = 0;
 
@@ -64,7 +64,8 @@ export class HandOver {
 
   /**
    * True if nothing commits while a voter needs a snapshot, which a damaged leader cannot send. No
-   * voter serves then, so there is no substitute, although one of five may have a sound store.
+   * voter can serve then, so `MemberHealth` lists no substitute (a voter that serves and has found
+   * no damage). Yet in a cluster of five, one of the voters may have a sound store.
    */
   #holdsUpQuorum(): boolean {
     const { raft } = this.#parts;

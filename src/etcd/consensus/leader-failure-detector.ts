@@ -22,7 +22,7 @@ type FailureDetectorOptions = {
   readonly stopping: AbortSignal;
 };
 
-/** A leader in one term, and when it was last heard. */
+/** The leader that this member follows in one term, and when it was last heard. */
 type Followed = {
   readonly id: bigint;
   readonly term: number;
@@ -30,7 +30,7 @@ type Followed = {
   heartbeatMs: number | undefined;
   /** The time since `heardMs` in which this member did not run, and so could not hear. */
   stalledMs: number;
-  /** The suspicion timeout that the leader asks for, or infinity if it asks for none. */
+  /** The silence after which the leader asks to be suspected, or infinity if it states none. */
   askedMs: number;
   refusedMs: number;
   suspectedOf: SuspicionReason | undefined;
@@ -41,8 +41,9 @@ const CHECKS_PER_HEARTBEAT = 10;
 const OVERDUE_HEARTBEATS = 1.25;
 
 /**
- * Implements `--fast-failover`. It gathers this member's own evidence that the leader is dead, and
- * tells raft.
+ * Implements `--fast-failover`. It gathers this member's own evidence that the leader is dead. With
+ * such evidence the member "suspects" the leader: it tells raft, which may then elect another
+ * without waiting for the election timeout.
  *
  * Silence counts as evidence only if the leader's heartbeats state the timeout that it needs. Go
  * etcd sends no heartbeats while it waits for its disk, and only the leader knows its CPU limit.
@@ -85,8 +86,8 @@ export class LeaderFailureDetector {
     this.#leader ??= followed(id, term, nowMs);
     const leader = this.#leader;
     const silentMs = silenceOf(leader, nowMs);
-    // A silence beyond the leader's own timeout that led to no election was not a pause of the
-    // leader, but this member's bad link.
+    // A silence that exceeded the leader's own timeout and led to no election was caused by this
+    // member's bad link. It does not count as a pause of the leader.
     const isPause = silentMs > this.#options.heartbeatMs && silentMs < leader.askedMs;
     if (isPause && Number.isFinite(leader.askedMs)) this.#timeout.sawPause(silentMs, nowMs);
     if (type === MessageType.MsgHeartbeat) {
@@ -141,7 +142,7 @@ export class LeaderFailureDetector {
       nowMs = clock.monotonicMs();
       this.#noteStall(nowMs);
       if (leader !== this.#leader || leader.heardMs !== heardMs) continue;
-      // The last messages of a dead process can be read after the refusal.
+      // The last messages of a dead process may be read after its port has refused a connection.
       if (nowMs - leader.refusedMs < heartbeatMs) this.#suspect(leader, 'refused');
       else if (leftMs <= 0) this.#suspect(leader, 'silent');
     }

@@ -15,7 +15,10 @@ export class LeaderLease {
   #tickMs: number;
   /** A quorum has answered after this time. */
   #heardMs: number;
-  /** When the count of answers was last reset. The next quorum that is heard has answered later. */
+  /**
+   * The time of the election, or of the last tick at which a quorum had been heard. The next quorum
+   * that is heard has answered after this time.
+   */
   #listeningMs: number;
   /**
    * The end of the process's last pause. Answers that are read after a pause may be older than it.
@@ -54,7 +57,7 @@ export class LeaderLease {
     this.#listeningMs = nowMs;
   }
 
-  /** A quorum has answered a question that was asked at this time. */
+  /** Records that a quorum has answered a request that was sent at `askedMs`. */
   confirmed(askedMs: number): void {
     this.#confirmedMs = Math.max(this.#confirmedMs, askedMs);
     this.#heardMs = Math.max(this.#heardMs, askedMs);

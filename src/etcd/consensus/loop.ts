@@ -45,7 +45,7 @@ export interface StateMachine {
   readonly appliedIndex: number;
   /** True while the state at `appliedIndex` cannot be read yet. */
   readonly isLoading?: boolean;
-  /** Grows while a long entry is applied. */
+  /** Counts the steps (slices) of entries that take several turns of the event loop to apply. */
   readonly slices?: number;
   /** Applies at least the first entry, at once unless it is long; returns the new applied index. */
   apply(entries: readonly Entry[]): number | Promise<number>;
@@ -121,7 +121,7 @@ export class ConsensusLoop implements Consensus {
   /** When each follower last answered this leader. */
   readonly #answeredMs = new Map<bigint, number>();
   readonly #leaderLease: LeaderLease;
-  /** Cached between drives: every request reads it, and only a drive changes the membership. */
+  /** Cached, because every request reads it and only `#drive` changes the membership. */
   #isLearner: boolean | undefined;
   #driveScheduled = false;
   #driving = false;
@@ -303,8 +303,7 @@ export class ConsensusLoop implements Consensus {
   }
 
   /**
-   * Like `propose`, but it also works while the member drains. The member uses it to clean up after
-   * its clients.
+   * Like `propose`, but works while clients are refused. The member uses it to clean up after them.
    */
   proposeOwn(request: InternalRaftRequestInit): Promise<Answer> {
     if (this.#refusing) return Promise.reject(new EtcdError('Stopped'));
@@ -315,8 +314,7 @@ export class ConsensusLoop implements Consensus {
     const requestId = this.#options.proposals.nextRequestId();
     const bytes = decoded ? encodeAnonymous(decoded, requestId) : encodeEntry(request, requestId);
     const { proposals, requestBytesMax } = this.#options;
-    // A replica's replay may be as large as a whole revision of the source, so only the transport
-    // limits its size.
+    // A replica (a copy of another cluster) replays any revision that the transport can carry.
     if (bytes.length > requestBytesMax && !request.replay) throw proposals.tooLarge(request);
     this.#queue.add(proposals.wait(requestId, caller, request, bytes, decoded));
     this.#schedule();
@@ -519,7 +517,7 @@ export class ConsensusLoop implements Consensus {
 
   #drive(): void {
     if (this.#stopped) return;
-    // A listener re-entered the drive: run again after this one.
+    // A listener has called `#drive` from within `#drive`, so it runs again afterwards.
     if (this.#driving) return this.#schedule();
     this.#driving = true;
     try {
@@ -678,7 +676,7 @@ export class ConsensusLoop implements Consensus {
     }
     this.#options.owner.softStateChanged(soft, before);
     for (const listener of this.#listeners) listener();
-    // The next drive passes the queued and held proposals to the new leader.
+    // The next `#drive` passes the waiting proposals, own and forwarded, to the new leader.
     this.#queue.refresh();
     this.#schedule();
   }

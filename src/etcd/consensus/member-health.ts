@@ -16,17 +16,18 @@ type HealthParts = {
 type FollowerLog = { readonly match: number; readonly stallMs: number; hasAnswered: boolean };
 
 /**
- * Without a leader for this many election timeouts, the member reports an outage. Every follower of
- * a dead leader has asked for votes by then.
+ * Without a leader for this many election timeouts, the member reports an outage, which means that
+ * it cannot serve. Every follower of a dead leader has asked for votes by then.
  */
 const OUTAGE_ELECTIONS = 2;
 /** If peers are taking part in an election, the member waits longer, to allow for a split vote. */
 const VOTING_ELECTIONS = 5;
-/** A log or a quorum may stall for this share of the time before it counts as slow. */
+/** A log or a quorum may stall for this fraction of the time before it counts as slow. */
 const USUAL_STALL_SHARE = 0.05;
 /**
- * The member's patience grows by this multiple of recent stalls. On a saturated disk the next
- * stall, for example after a compaction, can be longer than all earlier ones.
+ * The time for which the member may be behind (`patienceMs`) grows by this multiple of the length
+ * of recent stalls. On a saturated disk the next stall, for example after a compaction, can be
+ * longer than all earlier ones.
  */
 const STALL_FACTOR = 4;
 
@@ -63,16 +64,19 @@ export class MemberHealth implements Health {
   /** How long entries have waited without any reaching this member's disk. */
   #unsyncedMs = 0;
   /**
-   * How long commits, or the logs of all followers, have recently stalled beyond the usual. This
-   * member's log then gets more time, because no other member does better if all disks are
-   * saturated.
+   * How long commits, or the logs of all followers, have recently stalled beyond
+   * `USUAL_STALL_SHARE`. This member's log may then stall for longer before that counts as an
+   * outage, because no other member does better if all disks are saturated.
    */
   #quorumStallMs = 0;
   #followers = new Map<bigint, FollowerLog>();
   /** How long no leader was heard or, on the leader, no quorum. */
   #leaderlessMs = 0;
   #isVoting = false;
-  /** Whether the last heartbeat said that the leader has not heard this member for a timeout. */
+  /**
+   * Whether the last heartbeat said that the leader has not heard this member for an election
+   * timeout.
+   */
   #isUnheard = false;
   #unheardMs = 0;
   #substitutedMs = 0;

@@ -47,7 +47,10 @@ export class ProposalQueue {
     });
   }
 
-  /** Drops the requests whose callers have left, and makes the next `flush` retry the held ones. */
+  /**
+   * Drops the requests whose callers have left, and makes the next `flush` retry the forwarded
+   * proposals.
+   */
   refresh(): void {
     if (this.#queued.length > 0) this.#queued = this.#stillAwaited();
     this.#retryIsDue = true;
@@ -60,7 +63,8 @@ export class ProposalQueue {
       this.#retryIsDue = false;
       this.#held.retry(clock.monotonicMs(), (message) => raft.step(message) === 'accepted');
     }
-    // A suspected leader is probably dead, so the proposals wait for the next one.
+    // A leader that `--fast-failover` suspects is probably dead, so the proposals wait for the
+    // next.
     if (this.#queued.length === 0 || raft.lead === 0n || raft.suspectsLeader) return;
     const batch = this.#stillAwaited();
     this.#queued = [];

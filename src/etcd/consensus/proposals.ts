@@ -157,8 +157,9 @@ export class Proposals {
   }
 
   /**
-   * Marks a long entry as being applied, and returns its client. The caller does not time out from
-   * now on, because the entry is committed and its outcome is certain.
+   * Marks a long entry (one that takes several turns of the event loop) as being applied, and
+   * returns its client. The caller does not time out from now on, because the entry is committed
+   * and its outcome is certain.
    */
   applying(requestId: bigint): Client | undefined {
     this.#applyingId = requestId;
@@ -253,8 +254,8 @@ export class Proposals {
   }
 
   /**
-   * Clients retry when they get the refusal, so only proposals that were never sent to a leader get
-   * it. The others may still be committed, and get a timeout.
+   * Fails all waiting proposals. Clients retry when they get `refusal`, so only the proposals that
+   * were never sent to a leader get it. The others may still be committed, and get a timeout.
    */
   refuseAll(refusal: Error): void {
     for (const proposal of this.#waiting.all()) {

@@ -44,7 +44,11 @@ type Events = {
   leadershipEnded: [];
   /** The member list may have changed, because a membership change or a snapshot was applied. */
   peersUpdated: [];
-  /** This member has applied a forced promotion, or has raised its revision. */
+  /**
+   * This member has applied an entry that makes the store's revision jump ahead. Such an entry is a
+   * request to raise the revision, or forces a replica to become independent of the cluster it
+   * copies.
+   */
   revisionBumped: [bump: Bump];
   /** This member has applied its own removal from the cluster. */
   removed: [];

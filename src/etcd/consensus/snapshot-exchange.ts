@@ -61,7 +61,7 @@ export class SnapshotExchange {
   readonly #stopping = new AbortController();
   readonly #backlogBytesMax: number;
   #receipt: Receipt | undefined;
-  /** From raft's acceptance of a snapshot until its keys are loaded. */
+  /** True from the moment that raft accepts a snapshot until the snapshot's keys are loaded. */
   #isInstalling = false;
   #backlogBytes = 0;
 
@@ -172,9 +172,9 @@ export class SnapshotExchange {
 
   /**
    * Installs a snapshot that raft has accepted, and resolves when it may be acknowledged. Its keys
-   * are loaded afterwards, while the member goes on accepting entries. The outline (see
-   * `LiveState`) is durable under its final name before the WAL mentions it. After a crash in
-   * between, the next start writes the WAL marker.
+   * are loaded afterwards, while the member goes on accepting entries. The snapshot's state without
+   * its keys (the "outline", see `LiveState`) is durable under its final name before the WAL gets
+   * its snapshot record. After a crash in between, the next start writes that record.
    */
   async install(snapshot: Snapshot): Promise<void> {
     const { owner, state, policy } = this.#options;
@@ -216,7 +216,10 @@ export class SnapshotExchange {
     this.#continue();
   }
 
-  /** Sends the current state. If that is newer than raft asked for, the receiver starts later. */
+  /**
+   * Sends the current state. If that is newer than raft asked for, the receiver continues from the
+   * later index.
+   */
   async #open(message: Message): Promise<void> {
     const { state, peers, clock, limits, log } = this.#options;
     const failures = this.#failures.get(message.to) ?? 0;

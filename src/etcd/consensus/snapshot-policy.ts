@@ -34,7 +34,11 @@ type PolicyOptions = {
 };
 
 /**
- * Interval between checkpoints; bounds WAL replay after a crash and delays reuse of freed pages.
+ * A checkpoint syncs the store to disk, so that a start can begin from it. A marker is the WAL's
+ * snapshot record, from which a start replays.
+ *
+ * This is the interval between checkpoints. It bounds the replay after a crash, and it delays the
+ * reuse of freed pages.
  */
 const CHECKPOINT_STEP_MS = 1_000;
 /**
@@ -90,7 +94,7 @@ export class SnapshotPolicy {
   /** Members that got a snapshot and have not caught up with the entries after it. */
   readonly #receivers = new Set<bigint>();
   #stopStep: (() => void) | undefined;
-  /** The index of the last entry that has bumped the revision. */
+  /** The index of the last entry that has made the revision jump ahead (a bump). */
   #bumpIndex = 0;
 
   /** `snapshotIndex`: the newest marker that the WAL already has. */

@@ -104,7 +104,10 @@ async function reloading(
   };
 }
 
-/** Undefined for a file that is gone, and for a pipe, which can be read only once. */
+/**
+ * Reads a key file again. Returns undefined if the file is gone or is a pipe, which can be read
+ * only once.
+ */
 function readAgain(path: string): Buffer | undefined {
   try {
     return path !== '' && statSync(path).isFile() ? readFileSync(path) : undefined;

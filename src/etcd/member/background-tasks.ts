@@ -190,8 +190,9 @@ function createComparisonMonitor(
 }
 
 /**
- * If only etcd's corruption checks are enabled, a member whose store is a copy must still compare
- * it. Otherwise it would never count towards the majority that is needed after their alarm.
+ * If only etcd's corruption checks are enabled, a member whose store was copied from another member
+ * must still compare it with the others. Otherwise that member would never count towards the
+ * majority that is needed after those checks have raised a CORRUPT alarm.
  */
 function comparisonSettingsOf(config: Config): ComparisonSettings | undefined {
   const { comparison, corruptCheckMs, gates, compactHashCheckMs: checkMs } = config;

@@ -7,8 +7,9 @@ import type { OpenedMember } from './open-member.ts';
 type Compared = Pick<OpenedMember, 'state' | 'copied'>;
 
 /**
- * Rejects while the member has found damage, which its hash may not show. A damaged member must
- * count neither as equal nor as part of a majority, and it is replaced without an alarm.
+ * Returns the hash of this member's store. Rejects while the member knows of damage in the store,
+ * which the hash may not show. A damaged member must count neither as equal nor as part of a
+ * majority, and it is replaced without an alarm.
  */
 export async function comparedHash(
   { state, copied }: Compared,

@@ -42,7 +42,7 @@ export type Environment = Machine & {
   readonly secretRandom: Random;
   /** The container's CPU limit in cores; infinite without one. */
   readonly cpus: number;
-  /** Without them, all reads run on the event loop. */
+  /** The worker threads for heavy reads. Without them, all reads run on the event loop. */
   readonly threads?: ThreadSource;
   /** Measures the volume of a folder. Without it, only the quota refuses writes. */
   readonly volumeSpace?: (dir: string) => Promise<VolumeSpace>;
@@ -92,8 +92,8 @@ export const systemEnvironment: Environment = {
 };
 
 /**
- * Runs every check that can refuse the start before the conversion, because the conversion changes
- * Go etcd's files.
+ * Runs every check that can refuse the start, and only then converts a data directory of Go etcd,
+ * because the conversion changes Go etcd's files.
  */
 async function claim(config: Config, log: Log): Promise<Claim> {
   const { disk, clock } = systemMachine;

@@ -30,8 +30,8 @@ function exitReasonOf(causes: readonly Coded[]): ExitReason {
 }
 
 /**
- * A full disk or a missing permission says nothing about the data, whichever check it interrupted.
- * A missing file and an I/O error do.
+ * Whether the error is one such as a full disk or a missing permission, which says nothing about
+ * the data. A missing file or an I/O error does say something about the data.
  */
 function isSystemRefusal({ code }: Coded): boolean {
   return typeof code === 'string' && /^E[A-Z]+$/.test(code) && code !== 'ENOENT' && code !== 'EIO';

@@ -9,7 +9,10 @@ import { cFunction } from '../../base/system/c-library.ts';
 import { type Mapping, readOnlyMappings } from '../storage/backend/lmdb/file-mapping.ts';
 import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
 
-/** Each step unmaps slices for this long at most, so a large working set stays mostly mapped. */
+/**
+ * Each step unmaps parts of the store for this long at most, so a large working set stays mostly
+ * mapped.
+ */
 const WORK_MS = 1;
 const SLICE_BYTES = 16 * 1024 * 1024;
 const MADV_DONTNEED = 4;
@@ -39,7 +42,8 @@ export class StoreUnmapper {
 
   step(): void {
     const store = this.#files.store();
-    // Where memory is short the kernel reclaims by itself, and needs to see which pages are in use.
+    // If the store does not fit into free memory, nothing is unmapped. The kernel then reclaims
+    // pages by itself, and needs to see which ones are in use.
     if (store !== undefined && store.bytes <= this.#files.freeMemoryBytes()) {
       const endMs = this.#clock.monotonicMs() + WORK_MS;
       for (; this.#offset < store.bytes; this.#offset += SLICE_BYTES) {
@@ -52,17 +56,18 @@ export class StoreUnmapper {
   }
 }
 
-/** The real process. It unmaps nothing without the C library. */
+/** The mappings of the real process. If Node.js cannot call the C library, nothing is unmapped. */
 export const processMappings: MappedFiles = {
   freeMemoryBytes: () => process.availableMemory(),
-  // Only this thread closes a store, so a region cannot become other memory before its use.
+  // Only this thread closes a store, so the addresses stay valid until the caller has used them.
   store: () => {
     const store = readOnlyMappings().find(({ path }) => path.endsWith(`/${dataName}`));
     return store && { address: store.address, bytes: Math.min(store.bytes, fileBytes(store.path)) };
   },
   unmap: ({ address, bytes }) => {
     const advise = (advice: number) => cFunction('madvise')?.(address, BigInt(bytes), advice);
-    // Unmapping alone counts as a use, which would move the pages into a container's working set.
+    // The kernel counts unmapping a page as a use of it, which would move the page into a
+    // container's working set. MADV_COLD prevents that.
     if (advise(MADV_COLD) === 0) advise(MADV_DONTNEED);
   },
 };

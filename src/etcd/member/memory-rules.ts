@@ -35,7 +35,7 @@ export type MemoryAction =
   | 'collect-young'
   /** A full collection that pauses the event loop. */
   | 'collect'
-  /** Several of those, which also give up the heap's spare pages. Too slow for a leader. */
+  /** Several full collections, which also give up the heap's spare pages. Too slow for a leader. */
   | 'shrink-heap'
   | 'collect-in-background'
   /** Makes the C library return its free pages. */
@@ -60,7 +60,10 @@ type State = {
   trimFloorBytes: number;
   isTrimDue: boolean;
   oldFloorBytes: number;
-  /** Which of the two background collections for the same growth was started last. */
+  /**
+   * `collectOld` runs up to two background collections in a row. This is the one that it started
+   * last.
+   */
   oldRound: 'none' | 'first' | 'second';
   oldRestsUntilMs: number;
   bufferFloorBytes: number;
@@ -172,12 +175,16 @@ export function decide(
   return { sample, state, actions, nextSampleMs: nextMs };
 }
 
-/** The state after leaving out a sample. Undefined if work or a new limit calls for one. */
+/**
+ * Returns the state after a skipped sample, or undefined if the sample must be taken because the
+ * member has worked or the memory limit has changed.
+ */
 export function stateAfterRest(state: MemoryState, now: Activity): MemoryState | undefined {
   const { lastActivity: last, secondStart, skipsLeft } = state;
   const isIdle = rateOf('activeMs', last, now) < IDLE.activeMs;
   if (skipsLeft === 0 || !isIdle || now.limitBytes !== last.limitBytes) return undefined;
-  // The rate of a load that begins must not be averaged over the rest before it.
+  // A new second begins even while samples are skipped. Otherwise the rate of a load that starts
+  // would be averaged over the idle time before it.
   const isSecondOver = now.nowMs - secondStart.nowMs >= SECOND_MS_MIN;
   return {
     ...state,
@@ -284,7 +291,7 @@ function trim(state: State, sample: MemorySample): readonly MemoryAction[] {
 
 /**
  * Releases memory once after each load that made the process grow. It must not pause the member:
- * the followers of an idle leader are quick to suspect it.
+ * the followers of an idle leader are quick to suspect that it is dead.
  */
 function releaseWhenIdle(state: State, sample: MemorySample): readonly MemoryAction[] {
   state.idleFloorBytes = Math.min(state.idleFloorBytes, sample.anonymousBytes);

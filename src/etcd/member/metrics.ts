@@ -189,7 +189,7 @@ function setTotal(counter: Total, total: number): void {
   counter.inc(total);
 }
 
-/** Reports WAL writes and syncs to the metrics and the storage watch. */
+/** Reports WAL writes and syncs to the metrics and to the monitor that warns of a slow disk. */
 export function walMetrics(metrics: EtcdMetrics, storage: StorageMonitor) {
   const { walFsyncSeconds, walWriteBytes, walWriteSeconds } = metrics.disk;
   return {

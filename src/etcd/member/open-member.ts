@@ -114,8 +114,8 @@ export async function openMember(
   for (const folder of [dir.state, dir.snap, dir.wal]) await anchored?.anchor(folder);
   recordLogIdentity(state.current.backend, booted.wal.metadata);
   await recordFirstRevision(state.current, booted);
-  // The first revision is read only here, so that later damage to its record cannot break the
-  // connections to the peers.
+  // The revision at which the store began (first-revision.ts) is read only here, so that later
+  // damage to its record cannot break the connections to the peers.
   const firstRevision = state.current.backend.read(readFirstRevision);
   auth.simpleTokens.ignoreUpTo(booted.entries.at(-1)?.index ?? booted.snapshotIndex);
   const copied = await CopiedStore.open(dir, disk, () => state.current.backend.dir);

@@ -96,7 +96,8 @@ class MemberPeerHandlers implements PeerHandlers {
   step(message: Message): 'ok' | 'removed' | 'not-for-us' {
     if (this.#state.current.membership.isRemoved(message.from)) return 'removed';
     if (message.to !== this.#boot.memberId) return 'not-for-us';
-    // While the gate is closed raft must not see the message, or it might vote or acknowledge.
+    // The gate is closed until the peers have confirmed that this member is new (startup-gate.ts).
+    // Until then raft must not see the message, or it might vote or acknowledge.
     if (this.#owner.gate.isClosed) this.#owner.gate.overhear(message);
     else this.#loop.step(message);
     return 'ok';
@@ -149,8 +150,9 @@ class MemberPeerHandlers implements PeerHandlers {
 
   /**
    * Waits for committed entries as etcd does, so that a lease that was just revoked is not renewed.
-   * But a long entry or a slow disk can take longer than a lease's TTL, so neither of them delays
-   * or fails the renewal. The service still waits if it does not know the lease.
+   * But applying a very large entry, or applying on a slow disk, can take longer than a lease's
+   * TTL. So in those cases the renewal is neither delayed nor failed. The service still waits if it
+   * does not know the lease.
    */
   async renewLease(id: bigint): Promise<number> {
     const isExcused = (): boolean =>

@@ -30,7 +30,7 @@ type PeerRequestParts = {
 export function peerRequests(parts: PeerRequestParts): PeerRequests {
   const { config, consensus, members, peers, dialer, clock } = parts;
   const timeoutMs = requestTimeoutMs(config);
-  // As long as etcd waits for a connection with its default timers.
+  // The time that one of the leader's URLs gets. etcd waits as long for a connection by default.
   const patienceMs = 2 * config.electionTimeoutMs;
   const urls = (): readonly string[] =>
     members().find(({ id }) => id === consensus.leader)?.peerUrls ?? [];
@@ -40,7 +40,8 @@ export function peerRequests(parts: PeerRequestParts): PeerRequests {
       const sinceMs = peers.activeSinceMs(id);
       return sinceMs === undefined ? undefined : clock.monotonicMs() - sinceMs;
     },
-    // The wait is short, because a silent learner is promoted all the same, as in etcd.
+    // Asks a learner before its promotion whether it is damaged or stopping. The wait is short,
+    // because a learner that does not answer is promoted anyway, as in etcd.
     isUnfit: async ({ peerUrls }) => {
       const signal = clock.timeout(config.electionTimeoutMs / 2);
       const answers = peerUrls.map((url) => fetchServing(url, signal, dialer).catch(() => {}));

@@ -16,7 +16,8 @@ import { clientPortsOf, listenError, portsOf } from './client-ports.ts';
  */
 export async function preflightPorts(config: Config, dir: DataDir, disk: Disk): Promise<void> {
   if (await dir.hasState(disk)) return;
-  // An etcd running on this data also holds the ports. The conversion reports that more clearly.
+  // A Go etcd that is running on this data also holds the ports. The conversion of its data
+  // directory, which comes later, reports that more clearly.
   if (isLockedByAnother(dir.etcdDatabase)) return;
   await tryPorts(config);
 }

@@ -114,8 +114,8 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
 }
 
 /**
- * Only a replica accepts a Replay above the usual size. Other members must not buffer such a
- * request for an unauthenticated client.
+ * Only a replica (a live copy of another cluster) accepts a Replay request above the usual size.
+ * Other members must not buffer such a request for an unauthenticated client.
  */
 function withLargeReplays(rpcs: RpcTable, { state }: MemberPortsParts, usualBytes: number): Rpc[] {
   const largeBytes = Math.max(usualBytes, limits.replay.bytesMax + limits.requestOverheadBytes);
@@ -254,8 +254,8 @@ function healthSource(parts: MemberPortsParts): HealthSource {
     isLeaving: () =>
       config.shutdownDelayMs > 0 && (parts.isStopping() || parts.services.failover.drain.isUnready),
     isDraining: () => consensus.refusal !== undefined,
-    // Only an outage that blocks reads counts. If all disks hang, all members stay ready for the
-    // reads that they can still serve.
+    // Of the states in which the member cannot serve, only those that block reads count. If all
+    // disks hang, all members stay ready for the reads that they can still serve.
     outage: () => {
       const outage = parts.services.outageDrain?.outage;
       return outage?.blocksReads === true ? outageReasons[outage.cause] : undefined;

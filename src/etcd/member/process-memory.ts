@@ -15,7 +15,8 @@ import type { Activity, MemoryAction, MemorySample } from './memory-rules.ts';
 
 /**
  * The major version of Node.js on which the flags below were measured. Other versions may not know
- * some of them, and would complain on standard error. A test fails when the project moves on.
+ * some of them, and would complain on standard error. A test fails when the project moves to
+ * another major version.
  */
 export const reviewedNodeMajor = 26;
 const isReviewed = process.version.startsWith(`v${reviewedNodeMajor}.`);

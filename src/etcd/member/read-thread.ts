@@ -1,4 +1,6 @@
-/** A thread for heavy reads. It must never load lmdb's binding. Any error ends it. */
+/**
+ * A thread for heavy reads. It must never load the npm package `lmdb`. Any error ends the thread.
+ */
 import { parentPort } from 'node:worker_threads';
 import { checksumTask } from '../api/service/snapshot-checksum.ts';
 import { serveTasks } from '../scheduling/thread-task.ts';

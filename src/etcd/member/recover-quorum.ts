@@ -14,10 +14,10 @@ const BATCH_ENTRIES_MAX = 64;
 
 /**
  * Implements `--force-new-cluster-once`. It makes this member the only one, applies its whole log,
- * and then bumps the revision. The lost members may have served later revisions, and a watch that
- * resumed after such a revision would skip new writes. After the bump, that watch fails as
- * compacted instead. A replica keeps its revision, because it must continue with the source's next
- * one.
+ * and then bumps the revision (makes it jump ahead). The lost members may have served later
+ * revisions, and a watch that resumed after such a revision would skip new writes. After the bump,
+ * that watch fails as compacted instead. A replica (a live copy of another cluster) keeps its
+ * revision, because it must continue with that cluster's next one.
  *
  * The member has not served yet, so after a crash all of this is simply done again. The revision
  * may then be bumped twice.
@@ -64,7 +64,7 @@ export async function recoverQuorum(
 
 async function applyAll(state: LiveState, entries: readonly Entry[], nowMs: number): Promise<void> {
   const { applier, backend, store } = state.current;
-  // The bump's compaction does the work of any compaction in the log.
+  // The compaction that comes with the bump also does the work of any compaction in the log.
   store.pauseCompaction();
   const unapplied = entries.filter(({ index }) => index > applier.appliedIndex);
   for (let at = 0; at < unapplied.length; ) {

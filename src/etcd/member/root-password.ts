@@ -10,7 +10,10 @@ import type { OpenedMember } from './open-member.ts';
 export type RootPassword = {
   /** Returns the password, or throws if its file cannot be read. */
   (): string;
-  /** Whether it applies to any store and address, unlike ETCD_ROOT_PASSWORD. */
+  /**
+   * Set for the operator's password for an initial member. Unlike ETCD_ROOT_PASSWORD, that password
+   * applies whatever the store holds and whichever address the member listens on.
+   */
   readonly isForFounder?: true;
 };
 
@@ -38,7 +41,8 @@ const byHand = '"etcdctl user add root", then "etcdctl auth enable"';
  * so the next start continues after a crash, and several members can do this at once.
  *
  * ETCD_ROOT_PASSWORD leaves any other store as it is, because clients without a password may use
- * it. The operator's password for a founder also protects data that the member has restored.
+ * it. The operator's password for an initial member also protects data that the member has
+ * restored.
  */
 export async function applyRootPassword(
   member: Participant,

@@ -237,8 +237,9 @@ export class RunningMember implements Participant {
     try {
       await publish(this);
       if (this.#rootPassword) await applyRootPassword(this, this.#opened, this.#rootPassword);
-      // Start this only now. Draining would refuse the two steps above, and the member would then
-      // never report the damage that it has found.
+      // A damaged member may send its clients away and refuse requests. That must not begin
+      // earlier: it would refuse the two steps above, and the member would then never report its
+      // damage.
       if (!this.isStopping) this.services.damageOutage.start();
       const { state } = this.#opened;
       // A member that was restarted while it loaded a snapshot answers its probes, but is not
@@ -323,8 +324,9 @@ export class RunningMember implements Participant {
   }
 
   /**
-   * Records a new origin after a forced promotion. If that write fails, a later restore must name
-   * its history explicitly.
+   * The origin (origin.ts) tells backups how this member's data began. An entry that makes the
+   * revision jump ahead changes it. If it cannot be written, a later restore must be told
+   * explicitly which sequence of revisions (which "history") to use.
    */
   #renewOrigin(bump: Bump): void {
     const { dir, environment } = this.#opened;

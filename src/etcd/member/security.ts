@@ -30,8 +30,9 @@ export type MemberSecurity = {
 };
 
 /**
- * Throws if certificate files cannot be used, and before a conversion also for settings under which
- * etcd admitted callers that this member would refuse. It writes nothing.
+ * Throws if certificate files cannot be used. If a Go etcd's data directory is about to be
+ * converted, it also throws for settings under which etcd admitted callers that this member would
+ * refuse. It writes nothing.
  */
 export async function checkSecurity(config: Config, log: Log): Promise<void> {
   const { clients, peers, clientAutoTls, peerAutoTls } = config.security;
@@ -65,7 +66,8 @@ export async function openSecurity(config: Config, log: Log): Promise<MemberSecu
     ? findLocalAddress(config.initialAdvertisePeerUrls, peerLog)
     : undefined;
   // No flag names the CA of the servers' certificates. The request has no secret, and a forged
-  // answer can only drain a member that does not serve anyway, so the server is not verified.
+  // answer can only make a member send its clients away when it cannot serve them anyway, so the
+  // server is not verified.
   const unverified = { ...clients, trustedCaFile: '', isSelfSigned: true };
   return {
     clients,
@@ -80,7 +82,10 @@ function hasSecuredClients(config: Config): boolean {
   return [...listenClientUrls, ...http.listenUrls, ...listenMetricsUrls].some(isSecured);
 }
 
-/** docs/reference/compatibility.md lists these. Each says what to do. */
+/**
+ * Warnings about settings that work differently than in etcd. Each says what to do.
+ * docs/reference/compatibility.md lists them.
+ */
 function differencesFromEtcd(config: Config): readonly string[] {
   const { clients, peers, clientAutoTls, peerAutoTls } = config.security;
   const ports = [

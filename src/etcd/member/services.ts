@@ -255,7 +255,8 @@ function createFailoverService(
 }
 
 /**
- * Sizes are rounded to twentieths of the quota, so that ordinary writes do not change the summary.
+ * A text that changes when the operator should look at the member again. Sizes are rounded to
+ * twentieths of the quota, so that ordinary writes do not change it.
  */
 function stateSummary({ config, state, members }: ServiceParts): string {
   const { alarms, auth, backend, store, replica } = state.current;
@@ -271,8 +272,8 @@ function stateSummary({ config, state, members }: ServiceParts): string {
 }
 
 /**
- * Reports NOT_SERVING during defragmentation if the gate is on, although requests do not block here
- * as they do in etcd.
+ * Reports NOT_SERVING during defragmentation if etcd's feature gate for that is on, although
+ * requests do not block here as they do in etcd.
  */
 async function defragment({ config, state }: ServiceParts, serving: ServingStatus) {
   const resume = config.gates.StopGRPCServiceOnDefrag ? serving.suspend() : undefined;
@@ -451,7 +452,7 @@ function countPromotion({ server }: EtcdMetrics, failure: Error | undefined): vo
 
 /**
  * The size that counts against the quota. Free pages do not count, as in the applier. Finding them
- * takes a walk over the free list, so it is done only when the file exceeds half the quota.
+ * means reading lmdb's whole free list, so it is done only when the file exceeds half the quota.
  */
 function usedBytes(state: ServedState, quotaBytes: number | undefined): number {
   const { backend } = state.current;

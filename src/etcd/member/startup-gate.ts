@@ -60,7 +60,8 @@ const REMINDER_MS = 30_000;
 
 /**
  * Resolves when enough peers have answered without objecting to this member (peer-verdicts.ts), or
- * rejects with the objection. There is no timeout: a founder can do nothing alone anyway.
+ * rejects with the objection. There is no timeout: an initial member can do nothing without its
+ * peers anyway.
  */
 export async function awaitPeerApproval(options: FirstContactOptions): Promise<void> {
   const { gate, clock } = options;

@@ -5,7 +5,10 @@ import { limits } from '../config/limits.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
 import type { OpenedMember } from './open-member.ts';
 
-/** The member as the rewrite sees it. */
+/**
+ * A rewrite is the defragmentation of a store from an earlier release (see `rewriteOldStore`). This
+ * is what it needs of the member.
+ */
 export interface RewrittenMember {
   readonly quotaBytes: number | undefined;
   lacksChecksums(): boolean;
@@ -27,7 +30,10 @@ const lookMs = 10_000;
 const remindMs = 3_600_000;
 /** An attempt may have copied the whole store before it failed. */
 const retryMs = { first: 60_000, most: 6 * 3_600_000 };
-/** More than a requested defragmentation needs, so that the volume is not reported as full. */
+/**
+ * The free space that a rewrite waits for. It is more than a requested defragmentation needs, so
+ * that the volume is not reported as full.
+ */
 const room = { storeShare: 5 / 4, spareBytes: 1.5 * limits.defragmentSpareBytes };
 /** Compaction pauses during the copy, so the writes of that time must fit into the quota. */
 const quotaShareMax = 0.9;

@@ -59,7 +59,8 @@ export async function convertEtcd(options: ConversionOptions): Promise<void> {
       await fill(options);
       await disk.rename(dir.snap, join(dir.staging, 'member', 'snap'));
     } catch (cause) {
-      // A rename can report an error yet succeed, and then the staging folder holds etcd's files.
+      // A rename can report an error and yet succeed. `member.tmp` then holds etcd's only files, so
+      // it is discarded only if etcd's database is still in its old place.
       if (await hasEtcdDatabase(disk, dir)) await discard(options);
       throw refusal(dir, cause);
     }
@@ -81,7 +82,8 @@ export async function convertEtcd(options: ConversionOptions): Promise<void> {
 }
 
 /**
- * Discards an unfinished conversion. No client saw its state, because `member.tmp` still exists.
+ * Discards an unfinished conversion. No client has seen the new store, because no member serves
+ * while `member.tmp` exists.
  */
 async function discard({ dir, disk }: ConversionOptions): Promise<void> {
   await disk.removeDir(dir.state);
@@ -134,7 +136,10 @@ async function fill(options: ConversionOptions): Promise<void> {
   });
 }
 
-/** etcd makes its database before its log, so a first start that failed leaves an empty one. */
+/**
+ * etcd creates its database before its WAL. So an etcd whose first start failed leaves an empty
+ * database, which this function detects.
+ */
 async function isVoid({ dir, disk }: ConversionOptions): Promise<boolean> {
   if (await Wal.exists(dir.wal, disk)) return false;
   return await isEmptyDatabase(dir.etcdDatabase);
@@ -174,7 +179,7 @@ function tellWayBack(
   kept: string,
   { members, clusterVersion }: Converted,
 ): void {
-  // etcd 3.6 refuses data of 3.7.
+  // etcd 3.6 refuses to start on data that etcd 3.7 has written.
   const first =
     clusterVersion === '3.6.0' && !holdsClusterVersion
       ? 'etcdctl downgrade enable 3.6 while this member runs, then stop it, '
@@ -199,8 +204,8 @@ function tellWayBack(
 }
 
 /**
- * Reads these facts from the new state, because etcd's last writes, such as its cluster version,
- * may be only in its log and not in its database.
+ * Describes the converted member. The facts are read from the new store, because etcd's last
+ * writes, such as its cluster version, may be only in its log and not in its database.
  */
 async function converted({ dir, disk, log }: ConversionOptions): Promise<Converted> {
   if (!(await dir.hasState(disk))) return { members: 0, clusterVersion: undefined };

@@ -12,11 +12,14 @@ import { Wal } from '../../storage/wal/wal.ts';
 import { compareWithEtcd } from './two-stores.ts';
 
 /**
- * The record of Go etcd's kept files, in `member/before-etcd-ts.json`. It detects a rollback to
- * etcd, after which those files hold writes that our state lacks.
+ * When etcd-ts converts a Go etcd's data directory, it keeps etcd's files as a backup. This is the
+ * record of those kept files, in `member/before-etcd-ts.json`. It serves to detect that a user has
+ * run etcd on the kept files since, which then hold writes that our store lacks.
  */
 type Note = {
-  /** File names, sizes and times. If they are unchanged, nothing else is read. */
+  /**
+   * The names, sizes and times of the kept files. If these are unchanged, the files are not read.
+   */
   readonly files: string;
   /** The log's term at the conversion. An etcd that starts elects itself in a higher term. */
   readonly term: number;
@@ -58,7 +61,8 @@ export async function checkEtcdBackupUnchanged(parts: Parts): Promise<void> {
 }
 
 /**
- * Whether etcd wrote to the kept files since the conversion; `older` means before our last write.
+ * Whether etcd wrote to the kept files since the conversion; `older` means that it did so before
+ * the last write to our store.
  */
 async function useOf(parts: Parts, name: string): Promise<'none' | 'older' | 'newer'> {
   const { dir, disk } = parts;

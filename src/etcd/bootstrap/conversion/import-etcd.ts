@@ -43,7 +43,7 @@ export type EtcdSource = {
   readonly walDirFlag: string;
   readonly leaseTtlSecondsMin: number;
   readonly learnersMax: number;
-  /** Whether more learners than that are refused, as the member's start would refuse them. */
+  /** Whether to refuse a cluster with more learners than the limit, as the member's start would. */
   readonly isToStart?: boolean;
   readonly log: Log;
   readonly progress?: Progress;

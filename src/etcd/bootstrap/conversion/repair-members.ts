@@ -50,7 +50,7 @@ export async function repairMembers(source: LogSource, backend: Store): Promise<
   const markers = await Wal.readSnapshots(walDir, index, nodeDisk);
   const marker = markers.findLast((found) => found.index <= index) ?? beginning;
   const isRestored = marker.index === index && marker.term === 1;
-  // etcdctl 3.4 also leaves the term of the former cluster.
+  // A restore by etcdctl 3.4 also leaves the raft term of the former cluster in the database.
   if (isRestored) backend.write((txn) => writeApplied(txn, { index, term: marker.term }));
   else if (!mayBeOfOldEtcd(backend.latest)) return;
   const membership = await membershipAt(source, marker, backend.latest);
@@ -66,7 +66,10 @@ export async function repairMembers(source: LogSource, backend: Store): Promise<
   }
 }
 
-/** etcd 3.5 keeps the storage version of a newer server's snapshot, so both versions count. */
+/**
+ * etcd 3.5 keeps the storage version that it finds in a newer server's snapshot. So the storage
+ * version alone does not rule out an old etcd, and the cluster version is checked too.
+ */
 function mayBeOfOldEtcd(txn: ReadTxn): boolean {
   const cluster = maybeParseVersion(Membership.load(txn).clusterVersion ?? '');
   return [readStorageVersion(txn), cluster].some(
@@ -81,13 +84,14 @@ async function membershipAt(
 ): Promise<Membership | undefined> {
   if (marker.index === 0) return Membership.of(nobody);
   const snapshot = await maybeReadSnapshot(source, marker);
-  // Markers of etcd 3.4 have no configuration.
+  // The WAL's snapshot records (markers) have no raft configuration in etcd 3.4.
   const confState = [marker.confState, snapshot?.metadata?.confState].find(
     (found) => found !== undefined && found.voters.length > 0,
   );
   if (confState === undefined) return undefined;
   const tree = snapshot && storeV2Of(snapshot, source.log);
-  // The database is ahead of the marker, so its removals must not count yet.
+  // The database is newer than the snapshot marker, so the removals of members that it records must
+  // not count yet.
   const { members } = effectiveRoster(Membership.load(txn).roster(), tree, confState);
   return Membership.of({ members, removed: tree?.removed ?? [] });
 }

@@ -29,7 +29,7 @@ export function leaseTtlSecondsMin(electionTimeoutMs: number): number {
 }
 
 /**
- * Reads the entries after the applied index, without changing the log. The tail is empty if the
+ * Reads the entries after the applied index, without changing the log. The result is empty if the
  * store came from a leader's snapshot and is ahead of the log.
  */
 export async function readTail(walDir: string, applied: Applied, disk: Disk): Promise<LogTail> {

@@ -54,7 +54,7 @@ export async function compareWithEtcd(
   const madeFrom = indexOfState(path);
   return await withBbolt(database, async (file) => {
     const { index } = positionOf(file);
-    // A state that started empty belongs to another cluster.
+    // A store that started empty belongs to another cluster.
     if (madeFrom === 0 || index <= madeFrom) return 'none';
     const state = await openStore({ dir: path, disk, log });
     try {
@@ -124,8 +124,8 @@ function hasNewestOfState(file: BboltFile, state: ReadTxn): boolean {
 const newestOnly = { reverse: true, limit: 1 };
 
 /**
- * True if the state has etcd's newest write, or has compacted that revision so that nobody can
- * tell.
+ * True if the state has etcd's newest write, or has compacted that revision so that the write can
+ * no longer be looked for.
  */
 function hasNewestOfEtcd(state: ReadTxn, file: BboltFile): boolean {
   const newest = file.last('key');

@@ -80,7 +80,7 @@ export class DiscoveryClient implements DiscoveryService {
         yield events.flatMap(({ kv }) => (kv === undefined ? [] : [registered(kv)]));
       }
     } finally {
-      stream.on('error', () => {}); // That it was canceled.
+      stream.on('error', () => {}); // Canceling makes the stream emit an error.
       stream.cancel();
     }
   }

@@ -20,7 +20,7 @@ export type Compactor = {
 
 /**
  * Implements etcd's retention rules. Only the leader compacts, but every member samples revisions
- * so that a new leader has the history.
+ * so that a new leader has the samples.
  */
 export function createCompactor(
   setting: AutoCompaction,

@@ -72,8 +72,8 @@ type PeerHash = VoterHash & { readonly isGoEtcd: boolean };
 const triesMax = 20;
 
 /**
- * Compares the keys, and then the users. A member counts as compared only if both were, so that
- * half a comparison does not clear an earlier finding.
+ * Compares the keys, and then the users. A member counts as compared only if its keys and its users
+ * were compared, so that half a comparison does not clear a difference that was found earlier.
  */
 export async function compareStores(parts: ComparisonParts): Promise<Comparison> {
   const peers = await parts.reachPeers();

@@ -23,7 +23,10 @@ export type ComparisonMonitorParts = ComparisonParts & {
   readonly writeRecord: (record: ComparisonRecord) => Promise<void>;
 };
 
-/** A follower may finish its compaction later than the leader, or may never have its hash. */
+/**
+ * How often the hashes of one compaction are asked for. A follower may finish the compaction later
+ * than the leader, or may never have a hash for it.
+ */
 const compactionTriesMax = 3;
 
 /**
@@ -75,7 +78,8 @@ export class ComparisonMonitor {
       this.#retry = { atMs: 0, waitMs: 0 };
       await this.#keep({ equalAtMs: 0, differing: [] });
     }
-    // A former leader follows up what it has found, because no other member knows of it.
+    // A former leader goes on checking a difference that it has found, because no other member
+    // knows of it.
     const hasFinding = this.record.differing.length > 0;
     const copyIndex = voters.includes(memberId) ? copied.index : undefined;
     const isOwnDuty = hasFinding || copyIndex !== undefined;

@@ -18,7 +18,7 @@ type CorruptionCheckerOptions = {
   readonly log: Log;
   /** This member's hash at a revision; 0 means the current one. */
   readonly hash: (revision: number) => Promise<HashKvAnswer>;
-  /** See `StoreHash`. */
+  /** Whether this member's store was copied from another member's; see `StoreHash`. */
   readonly isCopy: () => boolean;
   /** The hashes of this member's latest compactions. */
   readonly compactionHashes: () => readonly HashKvResult[];
@@ -195,7 +195,8 @@ export class CorruptionChecker {
         continue;
       }
       compared += 1;
-      // A peer that has yet to apply the compaction hashes its history instead.
+      // A peer that has yet to apply the compaction computes the hash from its uncompacted store
+      // instead.
       const hash = answer.compactionHash ?? answer.hash;
       const alike = byHash.get(hash);
       if (alike === undefined) byHash.set(hash, [id]);

@@ -37,7 +37,10 @@ type LeaderDutiesOptions = Leadership & {
   readonly appliedIndex: () => number;
   readonly ensureLeadership: () => Promise<boolean>;
   readonly currentRevision: () => number;
-  /** A replica compacts only where its source has. */
+  /**
+   * A replica (a live copy of another cluster) compacts only at the revisions at which that cluster
+   * has compacted.
+   */
   readonly isReplica: () => boolean;
   readonly electionTimeoutMs: number;
   /** A revoke that gets no answer within this time is proposed again. */
@@ -93,9 +96,9 @@ export class LeaderTasks {
   }
 
   /**
-   * Pauses the leases while applying is stalled, because a renewal may need the log, for a login or
-   * a checkpoint. Any progress ends the pause. Otherwise a series of slow syncs would count as one
-   * long hang.
+   * Stops the leases from running down while no entries are being applied. A client may be unable
+   * to renew then, because its login or the lease's checkpoint needs the log. Any progress ends the
+   * pause. Otherwise a series of slow syncs would count as one long hang.
    */
   #pauseLeasesIfStalled(): void {
     const { clock, leases, isStalled, appliedIndex } = this.#options;

@@ -29,13 +29,13 @@ const kindEntries = 1;
 const kindMessage = 2;
 
 /**
- * Encodes the entries of a short frame. Followers at the same position get the same entries, so
- * each run of entries is encoded once per flush.
+ * Encodes the entries of a frame of kind 01. Followers at the same position get the same entries,
+ * so each sequence of entries is encoded only once per flush.
  */
 export class EntryFrames {
   /**
-   * The key is the last entry. Together with the count, it identifies the run of entries (raft's
-   * Log Matching property).
+   * The key is the last entry. Together with the count, it identifies the sequence of entries
+   * (raft's Log Matching property).
    */
   readonly #encoded = new Map<Entry, { readonly count: number; readonly bytes: Uint8Array }>();
 
@@ -225,7 +225,7 @@ export class AppendStreamDecoder implements StreamDecoder {
   }
 }
 
-/** The short frame has no room for anything but entries and commit. */
+/** Whether the message fits the frame of kind 01, which has only entries and a commit index. */
 function isPlainAppend(message: Message): boolean {
   return (
     message.type === MessageType.MsgApp &&

@@ -5,7 +5,7 @@ import type { RefusalLog } from '../../transport/tls/refusal-log.ts';
 import type { StreamKind } from './peer-link.ts';
 import type { PeerAddress, PeerHandlers, PeerIdentity, PeerMetrics } from './transport.ts';
 
-/** What the endpoints need of the rest of the transport. */
+/** What the HTTP handlers of the peer port need from the rest of the transport. */
 export type PeerEndpointContext = {
   readonly identity: PeerIdentity;
   readonly handlers: PeerHandlers;
@@ -16,9 +16,9 @@ export type PeerEndpointContext = {
   readonly refusals: RefusalLog;
   isRemoved(id: bigint): boolean;
   isPeer(id: bigint): boolean;
-  /** Takes the stream over for our messages to that peer. */
+  /** Takes over the response as the stream that carries our messages to that peer. */
   attach(from: bigint, kind: StreamKind, response: ServerResponse): void;
-  /** Notes a request's sender. One that is not a member (yet) may still be answered. */
+  /** Notes a request's sender, so that it can be answered even if it is not yet a member. */
   heardFrom(sender: PeerAddress): void;
 };
 

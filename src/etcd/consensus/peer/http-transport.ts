@@ -68,7 +68,7 @@ export class HttpPeerTransport implements PeerTransport {
   readonly #ports: TcpServer[] = [];
   readonly #sockets = new Set<Socket>();
   readonly #peers = new Map<bigint, PeerLink>();
-  /** Senders that are not members, oldest first: answered by POST only. */
+  /** The senders that are not members, oldest first. Messages to them go only by POST /raft. */
   readonly #remotes = new Map<bigint, Pipeline>();
   readonly #entryFrames = new EntryFrames();
   readonly #stop = new AbortController();

@@ -4,7 +4,7 @@ import { EtcdError } from '../../../proto/errors.ts';
 type LeaderUrlsOptions = {
   /** The current leader's peer URLs; none without a leader. */
   readonly urls: () => readonly string[];
-  /** The time that the last URL gets. */
+  /** The timeout for the last URL that is tried. */
   readonly timeoutMs: number;
   readonly clock: Pick<Clock, 'timeout'>;
 };

@@ -31,7 +31,9 @@ export async function serveMembers(
   sendResponse(response, 200, 'application/json', membersJson(members));
 }
 
-/** POST /members/promote/<decimal id>: a follower passes its client's request on to us. */
+/**
+ * POST /members/promote/<decimal id>: a follower forwards its client's MemberPromote to the leader.
+ */
 export async function servePromotion(
   idText: string,
   request: IncomingMessage,

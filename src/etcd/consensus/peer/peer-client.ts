@@ -31,7 +31,7 @@ export type FetchedMembers = {
   readonly from?: bigint | undefined;
   /** The term of its last log entry. Go etcd does not send it. */
   readonly logTerm?: number | undefined;
-  /** See state/first-revision.ts. */
+  /** The revision at which its store began; see state/first-revision.ts. */
   readonly firstRevision?: number | undefined;
 };
 
@@ -53,7 +53,7 @@ export async function fetchMembers(
 
 export type FetchedVersion = {
   readonly server: string;
-  /** `not_decided` until a leader has set it. */
+  /** The cluster version; `not_decided` until a leader has set it. */
   readonly cluster: string;
   readonly storage: string;
 };
@@ -82,8 +82,8 @@ export type ServingAnswer = {
 };
 
 /**
- * `unfit`: the member is damaged or stopping. `unknown`: it is Go etcd, or it lacks
- * `--drain-when-unhealthy`.
+ * Asks a member whether it serves. `unfit` means that the member is damaged or stopping. `unknown`
+ * means that it is Go etcd, or runs without `--drain-when-unhealthy`.
  */
 export async function fetchServing(
   url: string,
@@ -213,7 +213,10 @@ export async function fetchHashKv(
   };
 }
 
-/** Undefined for Go etcd and releases before 0.10, which lack the path. */
+/**
+ * Fetches the hash of a member's users and roles. Returns undefined for Go etcd and releases before
+ * 0.10, which lack the endpoint.
+ */
 export async function fetchUsersHash(
   url: string,
   clusterId: bigint,

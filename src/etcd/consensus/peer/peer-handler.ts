@@ -83,8 +83,8 @@ async function serveServing(
   context: PeerEndpointContext,
 ): Promise<void> {
   if (request.method !== 'GET') return sendMethodNotAllowed(response, 'GET');
-  // A member gives this answer even without `--drain-when-unhealthy`. So a 404 below also says that
-  // the member has found no damage.
+  // A member reports that it is damaged or stopping even without `--drain-when-unhealthy`. So the
+  // 404 below also tells the caller that the member has found no damage.
   if (context.handlers.isUnfit()) {
     return sendResponse(response, 503, 'text/plain', 'this member is damaged or stopping\n');
   }
@@ -123,7 +123,7 @@ export function reportServerClose(socket: Socket, endings: Endings): void {
   socket.on('error', (error: NodeJS.ErrnoException) => {
     const { code = '' } = error;
     if (code === 'ERR_HTTP_REQUEST_TIMEOUT') endings.report('peer-idle', { remote, error });
-    // This code means that the sender left within a request.
+    // This code means that the sender disconnected in the middle of a request.
     if (code === 'HPE_INVALID_EOF_STATE') return;
     if (code.startsWith('HPE_')) endings.report('peer-malformed', { remote, error });
   });

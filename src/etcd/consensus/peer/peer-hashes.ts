@@ -35,7 +35,7 @@ export async function peerHashes(
 
 /**
  * Finds the other members that answer. Only etcd-ts sends its own ID with the member list, which
- * tells it from Go etcd.
+ * distinguishes it from Go etcd.
  */
 export async function reachPeers(options: PeerHashesOptions): Promise<readonly ReachedPeer[]> {
   const { memberId, clusterId, dialer, clock, requestTimeoutMs, stopping } = options;

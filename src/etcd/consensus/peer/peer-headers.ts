@@ -6,9 +6,10 @@ import type { PeerIdentity } from './transport.ts';
 /** The oldest cluster version that any 3.x server supports. */
 const minClusterVersion = '3.0.0';
 /**
- * Go etcd and releases before 0.8 would ignore that a cluster is a replica, and accept writes. So a
- * replica refuses their requests, which lack `X-Data-Format`. It also claims to need this cluster
- * version, so that they refuse the replica's requests.
+ * Go etcd and releases before 0.8 would ignore that a cluster is a replica (a read-only copy of
+ * another cluster), and accept writes. So a replica refuses their requests, which lack
+ * `X-Data-Format`. It also claims to need this cluster version, so that they refuse the replica's
+ * requests.
  */
 const replicaMinVersion = '4.0.0';
 
@@ -31,7 +32,7 @@ export function firstRevisionHeader({ firstRevision }: PeerIdentity): OutgoingHt
   return revision === undefined ? {} : { 'X-First-Revision': String(revision) };
 }
 
-/** Callers recognise the first two by their exact words. */
+/** Why a sender is refused. The sender recognises the first two reasons by their exact words. */
 export type Incompatibility =
   | 'incompatible version'
   | 'cluster ID mismatch'

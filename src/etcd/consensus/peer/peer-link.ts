@@ -262,7 +262,10 @@ export class PeerLink {
     };
   }
 
-  /** Passes a message to raft, except a MsgSnap: without its database it would orphan the log. */
+  /**
+   * Passes a message to raft, except a MsgSnap. On a stream a MsgSnap comes without its database,
+   * so raft would discard its log for a state that this member does not have.
+   */
   #step(message: Message): void {
     if (message.type === MessageType.MsgSnap) {
       this.#options.metrics.receiveFailed(this.id);

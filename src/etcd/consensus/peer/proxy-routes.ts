@@ -2,7 +2,10 @@ import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { type HostPort, hostPortText, type Proxy, proxyFor } from '../../../base/net/proxy.ts';
 
-/** Whether a member answers at this URL, directly or through a proxy. Never rejects. */
+/**
+ * A trial is a probe that tells whether a member answers at this URL, directly or through a proxy.
+ * Never rejects.
+ */
 type Trial = (url: string, proxy: Proxy | undefined, signal: AbortSignal) => Promise<boolean>;
 
 type Route = {

@@ -120,7 +120,7 @@ function refuseUnknown(
   refuse(request, response, context, 'error sender not found');
 }
 
-/** The answer's text, with its status and etcd's line in the log. */
+/** The reasons to refuse a stream, each with its response and etcd's log message. */
 const refusals = {
   'incompatible version': [412, 'failed version compatibility check'],
   'cluster ID mismatch': [412, 'request cluster ID mismatch'],

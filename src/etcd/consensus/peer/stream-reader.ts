@@ -14,7 +14,7 @@ import type { UrlPicker } from './url-picker.ts';
 
 export type StreamReaderEvents = {
   established(): void;
-  /** An established stream ended. The error is an `LocalCloseError` if this member ended it. */
+  /** An established stream ended. The error is a `LocalCloseError` if this member ended it. */
   broken(error: Error): void;
   dialFailed(error: Error): void;
   /** The peer says we were removed from the cluster. */
@@ -30,7 +30,7 @@ export type StreamReaderOptions = {
   readonly picker: UrlPicker;
   readonly dialer: PeerDialer;
   readonly dialTimeoutMs: number;
-  /** How long a peer may send nothing, not even heartbeats of the link. */
+  /** How long a peer may send nothing, not even the heartbeats that keep an idle stream open. */
   readonly readTimeoutMs: number;
   readonly clock: Clock;
   readonly newDecoder: () => StreamDecoder;
@@ -78,7 +78,7 @@ export class StreamReader {
     await this.#running;
   }
 
-  /** Called at every link tick. */
+  /** Called every `linkTickMs`. */
   tick(): void {
     this.#quietTicks += 1;
     const { readTimeoutMs } = this.#options;

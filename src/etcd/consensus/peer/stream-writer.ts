@@ -18,7 +18,7 @@ export type StreamWriterEvents = {
 /**
  * The sending half of one stream, which is the response body of a GET that the peer opened. All
  * messages between two flushes leave in one write. Messages that a slow link cannot take yet wait
- * here, and are sent in slices.
+ * here, and are written to the socket in slices of bounded size.
  */
 export class StreamWriter {
   readonly #newEncoder: () => StreamEncoder;
@@ -90,9 +90,9 @@ export class StreamWriter {
   }
 
   /**
-   * Called at every link tick. Sends a link heartbeat and checks the write deadline. A full socket
-   * accepts more only after megabytes have left it, so the deadline is extended by that time if the
-   * peer is known to be alive.
+   * Called every `linkTickMs`. Sends a link heartbeat (not raft's; it keeps an idle stream open)
+   * and checks the write deadline. A full socket accepts more only after megabytes have left it, so
+   * the deadline is extended by that time if the peer is known to be alive.
    */
   tick(isPeerHeard: boolean): void {
     const response = this.#response;

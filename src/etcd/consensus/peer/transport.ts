@@ -56,9 +56,9 @@ export interface PeerHandlers {
   renewLease(id: bigint): Promise<number>;
   leaseTimeToLive(id: bigint, keys: boolean): Promise<LeaseTimeToLiveResponseInit>;
   downgradeEnabled(): Promise<boolean>;
-  /** True while this member has a finding of damage, or is about to stop. */
+  /** True while this member knows that its store is damaged, or is about to stop. */
   isUnfit(): boolean;
-  /** Undefined without `--drain-when-unhealthy`. */
+  /** The answer to `GET /serving`; undefined without `--drain-when-unhealthy`. */
   servingJson(): Promise<string> | undefined;
   /** A peer says that this member was removed for good: it has to stop. */
   removedByPeers(): void;
@@ -77,7 +77,7 @@ export type PeerHashKv = {
    * revision would have.
    */
   readonly compactionHash?: number;
-  /** Our extension: see `StoreHash`. */
+  /** Our extension: whether the store was copied from another member's; see `StoreHash`. */
   readonly isCopy?: boolean;
 };
 
@@ -88,7 +88,7 @@ export type PeerIdentity = {
   /** Three-part version of the etcd we claim to be; peers crash on anything else. */
   readonly serverVersion: string;
   readonly advertisePeerUrls: readonly string[];
-  /** See state/first-revision.ts. */
+  /** The revision at which this member's store began; see state/first-revision.ts. */
   readonly firstRevision?: () => number | undefined;
   readonly isReplica?: () => boolean;
 };
@@ -111,8 +111,9 @@ export type SnapshotEvent =
   | { readonly kind: 'failed' };
 
 /**
- * The interval of link maintenance. Every tick sends a link heartbeat, regardless of this member's
- * own timeouts, because the peer may use the shortest ones allowed.
+ * The interval at which the streams to each peer are checked (a link tick). Every such tick sends a
+ * heartbeat on each stream. The interval ignores this member's own timeouts, because the peer may
+ * use the shortest ones allowed.
  */
 export const linkTickMs = limits.peerDeadlineMs / 3;
 

@@ -4,9 +4,15 @@ import { drained } from '../../../base/system/node-http.ts';
 import type { EndingReason } from '../../telemetry/calls/ending-reasons.ts';
 import { LocalCloseError } from './local-close-error.ts';
 
-/** Bytes are handed to a socket in slices, because Node reports only a finished write. */
+/**
+ * Bytes are handed to a socket in slices of this size. Node reports only a finished write, so one
+ * large write would show no progress.
+ */
 export const sliceBytes = 1024 * 1024;
-/** Linux's largest send buffer by default. The progress of these bytes cannot be seen. */
+/**
+ * Linux's largest send buffer by default. The process cannot see when the bytes in that buffer are
+ * sent.
+ */
 const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
 /** The slowest supported link, 1 Mbit/s. */
 const SLOWEST_BYTES_PER_MS = 125;

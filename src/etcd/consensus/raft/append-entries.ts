@@ -48,7 +48,10 @@ export function receiveHeartbeat(core: Core, m: Message): void {
   core.emit({ type: MessageType.MsgHeartbeatResp, to: m.from, context: m.context });
 }
 
-/** The answer waits until the snapshot is installed; one that is not needed is answered too. */
+/**
+ * The answer waits until the snapshot is installed. A snapshot that this member does not need is
+ * answered too.
+ */
 export function receiveSnapshot(core: Core, m: Message): void {
   const restored = m.snapshot !== undefined && restoreSnapshot(core, m.snapshot);
   const index = restored ? core.log.lastIndex : core.log.committed;

@@ -55,7 +55,10 @@ export class Core {
   isLoading = false;
   /** A suspicion survives changes of term. It ends when a leader is heard or this member leads. */
   suspicion: Suspicion | undefined;
-  /** Sent in the otherwise unused `rejectHint` of heartbeats; see `Raft.askForSuspicionTimeout`. */
+  /**
+   * The silence after which this leader asks its followers to suspect it. It is sent in the
+   * otherwise unused `rejectHint` of heartbeats; see `Raft.askForSuspicionTimeout`.
+   */
   suspicionTimeoutMs = 0;
   /** The `replicatedIndex` of the leader's last heartbeat; 0 if it does not send one. */
   heardReplicatedIndex = 0;
@@ -66,9 +69,9 @@ export class Core {
   pendingConfIndex = 0;
   /** Bytes proposed in this leadership and not yet applied. */
   uncommittedBytes = 0;
-  /** Followers are told at once of a commit up to here, see `tellsCommitAtOnce`. */
+  /** Followers are told at once when entries up to this index commit; see `tellsCommitAtOnce`. */
   commitToTell = 0;
-  /** A follower could commit more than it was told. */
+  /** True if a follower has committed entries, and has not been told that they are committed. */
   hasUnsentCommit = false;
   readOnly: ReadOnly;
   /** A read was accepted: the next flush sends heartbeats with its number. */

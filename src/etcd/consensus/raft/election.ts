@@ -49,8 +49,8 @@ export function countVote(core: Core, from: bigint, granted: boolean): void {
 
 /**
  * Answers MsgVote and MsgPreVote (paper, 5.2 and 5.4.1). Learners answer too: a learner may have
- * been promoted without knowing it yet, and its vote may then be needed. The lease was checked
- * before.
+ * been promoted without knowing it yet, and its vote may then be needed. The caller has already
+ * checked that this member does not hear a live leader.
  */
 export function handleVoteRequest(core: Core, m: Message): void {
   const isPreVote = m.type === MessageType.MsgPreVote;

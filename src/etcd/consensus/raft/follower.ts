@@ -79,9 +79,9 @@ function hearLeader(core: Core, lead: bigint): void {
 }
 
 /**
- * A proposal shows the peers that this member has run. Its own disk must show that first, by a term
- * above 1, the term of a new cluster. Otherwise, after a crash, the member would seem to have lost
- * its log.
+ * A forwarded proposal shows the peers that this member has run. The member's own disk must show
+ * that first, by a term above 1 (a new cluster begins in term 1). Otherwise, after a crash, the
+ * member would seem to have lost its log.
  */
 function mayPropose({ stableTerm, term }: Core): boolean {
   return stableTerm > 1 || stableTerm === term;

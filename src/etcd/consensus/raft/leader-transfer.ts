@@ -23,7 +23,7 @@ export function acceptTransfer(core: Core, to: bigint): void {
   else progress.scheduleSend('always');
 }
 
-/** The target acknowledged entries. */
+/** Called when the target of the transfer has acknowledged entries. */
 export function continueTransfer(core: Core, progress: Progress): void {
   if (progress.match === core.log.lastIndex) sendTimeoutNow(core, core.transferee);
 }

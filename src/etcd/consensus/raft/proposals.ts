@@ -11,7 +11,7 @@ import { appendAsLeader, broadcastAppends } from './replication.ts';
  */
 export function acceptProposals(core: Core, entries: readonly Entry[]): StepResult {
   if (entries.length === 0) return 'accepted';
-  // A leader that was removed only finishes what it has begun.
+  // A leader that was removed from the cluster takes no new proposals.
   if (!core.tracker.progress.has(core.id)) return 'dropped:no-leader';
   if (core.transferee !== 0n) return 'dropped:transferring';
   if (!reserveBytes(core, entries)) return 'dropped:uncommitted-limit';

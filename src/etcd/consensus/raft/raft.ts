@@ -125,7 +125,8 @@ export class Raft {
 
   /** Stands for election now, unless this member leads, does not vote, or cannot apply yet. */
   campaign(): void {
-    // This member has just given way to a better candidate, and would split the vote.
+    // This member has just given way to a better candidate (suspicion.ts), and would split the vote
+    // by campaigning now.
     if ((this.#core.suspicion?.waitTicks ?? 0) > 0) return;
     if (this.#core.isLoading) return;
     startElection(this.#core, this.#core.config.preVote ? 'pre-election' : 'election');
@@ -154,7 +155,10 @@ export class Raft {
     return forgetLeader(this.#core);
   }
 
-  /** Starts an election if a quorum suspects the leader too (see suspicion.ts). */
+  /**
+   * Tells raft that the leader is probably dead. An election starts if a quorum believes that too
+   * (see suspicion.ts).
+   */
   suspectLeader(): boolean {
     return suspectLeader(this.#core);
   }
@@ -163,7 +167,10 @@ export class Raft {
     return this.#core.suspicion !== undefined;
   }
 
-  /** Sets the silence after which followers may suspect this leader. Heartbeats carry the value. */
+  /**
+   * Sets the silence after which followers may suspect that this leader is dead. Heartbeats carry
+   * the value.
+   */
   askForSuspicionTimeout(ms: number): void {
     this.#core.suspicionTimeoutMs = ms;
   }
@@ -241,7 +248,8 @@ export class Raft {
   appliedTo(index: number): void {
     releaseBytes(this.#core, index);
     this.#core.log.appliedTo(index);
-    // A leader does not pack its applied entries, because it still sends them, and drops them soon.
+    // A leader does not copy its applied entries into shared buffers (entry-pack.ts), because it
+    // still sends them to followers, and drops them soon.
     if (this.#core.role !== 'leader') this.#core.log.packApplied();
   }
 
@@ -335,7 +343,7 @@ export class Raft {
 
   /**
    * The current term, vote and commit index. The WAL may lag behind them, because a change of only
-   * the commit index is not written at once. A snapshot marker in the WAL is valid only with a hard
+   * the commit index is not written at once. A snapshot record in the WAL is valid only with a hard
    * state whose commit index has reached it.
    */
   hardState(): HardState {

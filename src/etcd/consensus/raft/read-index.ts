@@ -67,8 +67,8 @@ function answerRead(core: Core, request: Message, index: number): void {
 }
 
 /**
- * The answer carries the commit index, as a heartbeat does. Sending it in an append would take a
- * third message, which could wait behind large entries.
+ * The answer to a read carries the commit index, as a heartbeat does. Sending the index in an
+ * append would take a third message, which could wait behind large entries.
  */
 function tellCommit(core: Core, to: bigint): number {
   const progress = core.tracker.progress.get(to);

@@ -7,11 +7,14 @@ export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
  * matters is inside `append`.
  */
 export type Ready = {
-  /** At most one is outstanding: the next comes after `appendDone`. */
+  /** At most one write is outstanding. The next one comes after `appendDone`. */
   readonly append?: AppendWork;
   /** Messages that may be sent at once, even before `append` is on disk. */
   readonly send: readonly Message[];
-  /** At most one is outstanding: the next comes after `appliedTo` its last index. */
+  /**
+   * At most one batch is outstanding. The next one comes after `appliedTo` has been called with
+   * this batch's last index.
+   */
   readonly apply?: ApplyWork;
   readonly reads: readonly ReadState[];
   /** Present when leader or role changed since the last Ready. */

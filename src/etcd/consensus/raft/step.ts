@@ -74,9 +74,9 @@ function admitNewerTerm(core: Core, m: Message): boolean {
 }
 
 /**
- * A leader of an older term must learn of the newer one, or a member that went ahead alone (and
- * whose candidacy the others ignore) could never come back. The answer promises nothing, so it
- * need not wait for the disk.
+ * Tells a sender with an older term about this member's newer term. Otherwise a member whose term
+ * went ahead while it was cut off could never rejoin, because the others ignore its candidacy. The
+ * answer promises nothing, so it need not wait for the disk.
  */
 function answerOlderTerm(core: Core, m: Message): void {
   const { checkQuorum, preVote } = core.config;

@@ -96,7 +96,10 @@ function mayStand(core: Core): boolean {
   return core.isPromotable && !core.isLoading && !hasUnappliedConfChange(core);
 }
 
-/** The more recent log is better, and then the lower id, as in the operator's choice. */
+/**
+ * The candidate with the more recent log is better. With equal logs, the lower id is better. The
+ * operator chooses a candidate by the same rule.
+ */
 function isBetterThan({ log, id }: Core, m: Message): boolean {
   if (log.lastTerm !== m.logTerm) return log.lastTerm > m.logTerm;
   return log.lastIndex === m.index ? id < m.from : log.lastIndex > m.index;

@@ -2,11 +2,13 @@ import { type Entry, EntryType } from '../../../../proto/generated/raftpb.ts';
 
 const packBytes = 64 * 1024;
 const packEntries = 512;
-/** Larger entries are few, and stay as they are. */
+/**
+ * Only entries up to this size are copied into packs. Larger entries are few, and stay as they are.
+ */
 const entryBytesMax = 4 * 1024;
 const freePacksMax = 16;
 
-/** Copies of small entries with nearby indexes. */
+/** A pack is one reusable buffer with copies of small entries that have nearby indexes. */
 export class EntryPack {
   firstIndex = 0;
   lastIndex = 0;

@@ -21,13 +21,16 @@ export class RaftLog {
   /** `#entries[#head + i]` has index `#base + 1 + i`; slots before the head are released. */
   #entries: (Entry | EntryPack)[];
   readonly #packs = new EntryPacks();
-  /** No entry after this index is packed. */
+  /**
+   * Applied entries are copied into shared buffers, the packs of entry-pack.ts. No entry after this
+   * index is in a pack.
+   */
   #packed = 0;
   #head = 0;
   #base: number;
   #baseTerm: number;
   #stable: number;
-  /** How far the write in progress reaches and still agrees with this log. */
+  /** The index up to which the WAL write in progress matches this log. */
   #writing: number;
   #committed: number;
   #applied: number;
@@ -138,9 +141,9 @@ export class RaftLog {
   }
 
   /**
-   * Moves the commit index forward; it never goes back. A leader only names what it knows this
-   * member has, so an index beyond the log means that the disk lost acknowledged entries: going on
-   * could elect leaders without them.
+   * Moves the commit index forward; it never goes back. A leader sends only a commit index that it
+   * knows this member to have. So an index beyond the log means that the disk has lost acknowledged
+   * entries, and going on could elect a leader that lacks them.
    */
   commitTo(index: number): void {
     if (index <= this.#committed) return;
@@ -172,8 +175,9 @@ export class RaftLog {
     return { index: Math.max(0, Math.min(at, this.#base - 1)), term: 0 };
   }
 
-  // Stable storage. The caller allows one write at a time, so what the disk holds when a write ends
-  // is what that write contained; `#writing` says how much of it is still this log.
+  // The methods below track what is on disk. The caller runs one write at a time, so when a write
+  // ends, the disk holds what that write contained. `#writing` says how much of that write still
+  // matches this log.
 
   takeUnstable(): { readonly entries: readonly Entry[]; readonly snapshot: Snapshot | undefined } {
     const entries = this.entriesFrom(this.#stable + 1, this.lastIndex, Infinity, Infinity);
@@ -191,7 +195,7 @@ export class RaftLog {
     if (this.#writing > this.#stable) this.#stable = this.#writing;
   }
 
-  // Application.
+  // The methods below hand out committed entries to be applied.
 
   takeCommitted(maxBytes: number, maxEntries: number): Entry[] {
     if (this.#applying > this.#applied || this.#pendingSnapshot !== undefined) return [];
@@ -284,10 +288,10 @@ export class RaftLog {
 const released = {} as Entry;
 
 /**
- * The entries that really continue the snapshot. Terms never go down within a log; where they do on
- * disk, the rest was written before the snapshot was received, which replaced it. Keeping such a
- * tail would make this member's log look older than it is, and its vote could go to a candidate
- * that lacks committed entries.
+ * Returns the entries that really continue the snapshot. Terms never go down within a log. If they
+ * do on disk, the entries from there on were written before the snapshot was received, and the
+ * snapshot has replaced them. Keeping such a tail would make this member's log look older than it
+ * is, and its vote could go to a candidate that lacks committed entries.
  */
 function continuation(from: {
   readonly snapshotIndex: number;

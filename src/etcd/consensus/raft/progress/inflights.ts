@@ -14,7 +14,7 @@ export type InflightLimits = {
 export class Inflights {
   readonly #limits: InflightLimits;
   #ring: number[] = [];
-  /** The bytes of each message, at the same places. */
+  /** The size of each message, at the same position in the ring as its index. */
   #sizes: number[] = [];
   #bytes = 0;
   #start = 0;

@@ -103,8 +103,9 @@ export class Progress {
           this.next += count;
           this.inflights.add(this.next - 1, bytes);
         }
-        // With a full window only heartbeat answers let an empty message through, in case every
-        // message in the window was lost.
+        // While the window of messages in flight is full, sending pauses. Each answer to a
+        // heartbeat then lets one empty message through, in case every message in the window was
+        // lost.
         this.isPaused = this.inflights.isFull;
         return;
       case 'probe':
@@ -153,7 +154,10 @@ export class Progress {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** The member must not commit an entry of its own that the leader has not compared yet. */
+  /**
+   * Limits a commit index to what the member is known to share with the leader. Beyond that, the
+   * member may hold different entries, which it must not commit.
+   */
   cappedCommit(commit: number): number {
     return Math.min(this.match, commit);
   }
