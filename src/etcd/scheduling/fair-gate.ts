@@ -5,7 +5,10 @@ import type { Job } from './job.ts';
 import type { Metered, Resource } from './meter.ts';
 
 export type GateBounds = {
-  /** New work is admitted while the weight of the running work is less than this. */
+  /**
+   * New work is admitted while the running work weighs less than this. The caller gives each piece
+   * of work its weight.
+   */
   readonly insideMax: number;
   readonly waitingMax: number;
   /**

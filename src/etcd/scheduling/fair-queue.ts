@@ -56,7 +56,7 @@ class Flow<T> {
     return best;
   }
 
-  /** Returns the newest waiter of the flow that has the most weight waiting. */
+  /** Returns the newest waiter of the child flow whose waiters weigh the most. */
   greediest(): Place<T> | undefined {
     let most: Flow<T> | undefined;
     for (const flow of this.below.values()) if (flow.weight > (most?.weight ?? 0)) most = flow;

@@ -7,7 +7,7 @@ export const internalClient: Client = { user: '', address: '(member)', name: '(m
 /** One piece of costly work on behalf of a client. It waits in one queue at a time. */
 export class Job {
   readonly client: Client;
-  /** Names the request for the log, without its values. */
+  /** Names the request for the log, without the values that it writes. */
   readonly describe: () => string;
   /**
    * False once the job must not fail with "too many requests", because that would waste finished

@@ -58,7 +58,7 @@ export interface InboundMemory {
   add(bytes: number): boolean;
 }
 
-/** The memory of a response that takes more than one slice to build. */
+/** The memory of a response that takes more than one turn of the event loop to build. */
 export interface ResponseReservation {
   /**
    * Grows the reservation to a total of `bytes`. Returns false if there is no room, and the work
@@ -77,7 +77,7 @@ type Asker = Waiter & { readonly isReady: () => boolean; readonly go: () => void
 /** Woken work takes its memory a little later, so only a few are woken at a time. */
 const wokenPerTurn = 16;
 
-/** The rules below use only this one fraction. */
+/** Every fraction in the rules of `MemoryAccount` is a quarter. */
 const QUARTER = 1 / 4;
 
 /**
@@ -99,7 +99,10 @@ const QUARTER = 1 / 4;
 export class MemoryAccount {
   readonly capacityBytes: number;
   readonly responseMemoryGuard: ResponseMemoryGuard | undefined;
-  /** Transports report the chunks of their backlogs here, so that shared chunks count only once. */
+  /**
+   * Transports report the chunks of their unsent responses here, so that a chunk that several
+   * responses share counts only once.
+   */
   readonly shared = new SharedBytes();
   /** Set by the owner of the sockets. */
   closeConnection: (client: Client) => void = () => {};
@@ -323,8 +326,9 @@ export class MemoryAccount {
 
   /**
    * Applies rule 4 once this turn's output has gone to the kernel. The largest connection may
-   * exceed the capacity, for an oversized response, as long as all others hold at most two
-   * reserves: the one that they may have held when it was admitted, and one for their fair shares.
+   * exceed the capacity with an oversized response, as long as all other connections together hold
+   * at most twice the reserve. They may have held one reserve when that response was admitted, and
+   * may take a second one as their fair shares.
    */
   #shedResponsesLater(): void {
     if (this.#isShedDue) return;
@@ -342,8 +346,8 @@ export class MemoryAccount {
 
   /**
    * Only a few responses are built at once, so that each finishes soon. There are spare places for
-   * a connection that has no response being built, and more for such a host. A response never waits
-   * for memory while it holds a place.
+   * a connection that has no response being built, and further ones for a host that has none. A
+   * response never waits for memory while it holds a place.
    */
   #hasPlace(client: Client): boolean {
     const { buildsMax } = limits.sharing;
@@ -432,8 +436,8 @@ export class MemoryAccount {
   }
 
   /**
-   * Applies rule 4 to stalled responses. Those that stay are within their fair shares, so they
-   * cannot keep the account tight.
+   * Applies rule 4 to stalled responses. The responses that stay are within their fair shares, so
+   * they cannot keep other work waiting for memory.
    */
   #shedStalled(): void {
     const { meter } = this.#parts;

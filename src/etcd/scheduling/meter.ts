@@ -7,7 +7,7 @@ export const resources = ['time', 'memory', 'writes', 'logins'] as const;
 /** What clients queue for. */
 export type Resource = (typeof resources)[number];
 
-/** Records each client's usage and waiting time, for the metrics, the log and `top`. */
+/** Records each client's usage and waiting time, for the metrics, the log and `etcd-ts top`. */
 export interface SharingMeter {
   /**
    * `ms` is the time for which the client used the whole resource. Using a part of the resource

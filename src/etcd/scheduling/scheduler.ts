@@ -11,8 +11,8 @@ import type { Threads } from './threads.ts';
 export type SchedulerParts = Metered & Pick<Turns, 'atEndOfTurn'>;
 
 /**
- * With `isPassed`, `run` only resolves a promise, and the slice's work happens in the callbacks of
- * that promise.
+ * A slice is a few milliseconds of one job's work. With `isPassed`, `run` only resolves a promise,
+ * and the work happens in the callbacks of that promise.
  */
 type Slice = Waiter & { readonly run: () => void; readonly isPassed?: true };
 
@@ -58,7 +58,10 @@ export class Scheduler {
     }
   }
 
-  /** Runs a slice that every client waits for, such as one of a committed entry. */
+  /**
+   * Runs a slice at once, however busy the turn is, because every client waits for it. An example
+   * is a slice of applying a committed entry.
+   */
   first<T>(job: Job, work: () => T): T {
     const startMs = this.#parts.clock.monotonicMs();
     const result = work();
@@ -80,7 +83,7 @@ export class Scheduler {
     });
   }
 
-  /** Runs work that reads no store to its end, a slice at a time. */
+  /** Runs a generator to its end, a slice at a time. The generator must not read the store. */
   async steps<T>(job: Job, begin: (budget: Budget) => Steps<T>): Promise<T> {
     const budget = new Budget();
     const steps = begin(budget);

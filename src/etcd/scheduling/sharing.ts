@@ -7,7 +7,10 @@ import { unmetered } from './meter.ts';
 import { Scheduler } from './scheduler.ts';
 import { Threads, type ThreadsParts } from './threads.ts';
 
-/** What the clients of one member share: docs/adr/0022-sharing.md. */
+/**
+ * The scheduler and the memory budget, which divide a member's time and memory among its clients
+ * (docs/adr/0022-sharing.md).
+ */
 export type Sharing = Metered & {
   readonly scheduler: Scheduler;
   readonly memory: MemoryAccount;
@@ -25,7 +28,10 @@ export function createSharing(parts: SharingParts): Sharing {
   return { clock, meter, scheduler: new Scheduler(parts, threads), memory, endings };
 }
 
-/** For a part that runs outside a member, as in offline tools: nothing is timed or limited. */
+/**
+ * A `Sharing` for code that runs outside a member, as in offline tools. It times and limits
+ * nothing.
+ */
 export function unshared(parts: Partial<SharingParts> = {}): Sharing {
   return createSharing({
     atEndOfTurn,

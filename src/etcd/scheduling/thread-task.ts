@@ -1,7 +1,10 @@
 /** A value for another thread. The buffers in `moved` go with it, and all else is copied. */
 export type ThreadMessage<T> = { readonly value: T; readonly moved: readonly ArrayBuffer[] };
 
-/** Work that a thread does in slices. It changes nothing, so the event loop can always redo it. */
+/**
+ * Work that a thread does in slices, which are short steps that the event loop asks for one by one.
+ * It changes nothing, so the event loop can always redo it.
+ */
 export type Task<In, Out> = {
   readonly name: string;
   begin(): { slice(input: In): ThreadMessage<Out>; end?(): void };

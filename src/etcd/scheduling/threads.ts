@@ -25,7 +25,7 @@ export type ThreadsParts = {
   readonly log: Log;
 };
 
-/** One task's place on a thread. Its slices run in order. */
+/** One task's place on a thread. The task runs in short steps (slices), in order. */
 export interface ThreadSlot<In, Out> {
   /** False while the thread starts, and once it has gone. */
   readonly isReady: boolean;
@@ -182,7 +182,8 @@ export class Threads {
     thread.isReady = false;
     thread.slots.clear();
     thread.stopChecks();
-    // A slice's pin must stay open for as long as the thread may read.
+    // A slice that was running may still read the store's file. So its caller, which keeps the read
+    // transaction open, is released only once the thread has exited.
     void thread.port.stop().then(() => {
       thread.hold.set(0);
       for (const resolve of thread.waiting.splice(0)) resolve(undefined);

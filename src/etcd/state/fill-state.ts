@@ -19,7 +19,9 @@ import { confStateJson } from './membership/member-json.ts';
 import { confStateKey } from './membership/membership.ts';
 
 /**
- * The most that one step adds to a bulk load's index. A key with its record takes less than 5 KiB.
+ * A bulk load fills a new store by writing its pages directly, and holds the key index in memory
+ * meanwhile. This is the most that one step adds to that index. A key with its record takes less
+ * than 5 KiB.
  */
 const stepBytesMax = limits.bulkLoadStep.records * 5 * 1024;
 

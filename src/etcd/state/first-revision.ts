@@ -2,10 +2,10 @@ import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Backend, ReadTxn } from '../storage/backend/backend.ts';
 
 /**
- * The key of the revision that the cluster started with: 1, or that of a restored snapshot. A
- * restored cluster may reuse the old cluster's ids. A leftover old member has the longer log and,
- * if elected, would bring the old data back. Members with different first revisions therefore
- * exchange no raft messages.
+ * The key under which the store records the revision that the cluster started with: 1, or that of a
+ * restored snapshot. A restored cluster may reuse the old cluster's ids. A leftover old member has
+ * the longer log and, if elected, would bring the old data back. Members with different first
+ * revisions therefore exchange no raft messages.
  *
  * Every member records it before there is a leader, whichever tool restored the store. A joining
  * member learns it from its peers. Go etcd and older data lack it, and then nothing is compared.

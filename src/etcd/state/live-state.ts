@@ -46,7 +46,8 @@ import { StoreDamage } from './store-damage.ts';
  *
  * The outline is the snapshot's state without its keys: position, members, users, alarms, leases.
  * It is quick to make, and lets the member take entries and vote however long the keys take. A
- * start that finds one loads the received database again. docs/adr/0020-snapshots.md has the rest.
+ * start that finds an outline loads the received database again. docs/adr/0020-snapshots.md has the
+ * rest.
  */
 export class LiveState {
   readonly damage: StoreDamage;
@@ -64,7 +65,10 @@ export class LiveState {
    */
   #leftBytes: number | undefined;
   #load: Promise<unknown> | undefined;
-  /** Whether the data directory has format 4, which earlier releases refuse. */
+  /**
+   * Whether the data directory has format 4, which marks a replica (a live copy of another
+   * cluster). Earlier releases refuse that format.
+   */
   #isMarked = false;
 
   static async open(settings: StateSettings): Promise<LiveState> {
@@ -133,7 +137,7 @@ export class LiveState {
 
   /**
    * True if this member has been promoted from a replica, and can return to data format 3 once the
-   * WAL has a snapshot marker at `index`.
+   * WAL has a snapshot record (a marker) at `index`.
    */
   awaitsMarker(index: number): boolean {
     const { isActive, record } = this.#current.replica;
@@ -309,8 +313,8 @@ export class LiveState {
   ): Promise<OpenedDatabase> {
     const state = this.#whole();
     await this.#settings.checker.verifyIndex(state.backend, signal);
-    // A member that imports the file would turn an orphaned version into a live key. So the
-    // compaction must remove such versions first.
+    // A member that imports the file would turn an orphaned version (an old version of a deleted
+    // key) into a live key. So the compaction must remove such versions first.
     if (state.store.mayHoldOrphans) await this.#sweep(state);
     while (state.backend.longWrite !== undefined) await state.backend.longWrite;
     if (state.store.mayHoldOrphans || state !== this.#current) throw new EtcdError('Stopped');

@@ -1,8 +1,8 @@
 /**
- * Ties a store to its log. A restored member can have the same ids as the member that it replaces,
- * so a new log's metadata also holds the time of its creation. The store keeps a copy of that
- * metadata, and a start compares the two. A store without a copy, from 0.6.0 or from an import,
- * accepts the first log that it meets.
+ * Ties a store to its WAL, here called the log. A restored member can have the same ids as the
+ * member that it replaces, so a new log's metadata also holds the time of its creation. The store
+ * keeps a copy of that metadata, and a start compares the two. A store without a copy, from 0.6.0
+ * or from an import, accepts the first log that it meets.
  */
 import { concatBytes, equalBytes, utf8Bytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -31,8 +31,8 @@ export function readLogIdentity(txn: ReadTxn): Uint8Array | undefined {
 }
 
 /**
- * Call it before the log is applied, so that no checkpoint holds a log's entries without that log's
- * identity.
+ * Call it before the log is applied, so that no synced state of the store holds a log's entries
+ * without that log's identity.
  */
 export function recordLogIdentity(backend: Backend, metadata: Uint8Array | undefined): void {
   const recorded = backend.read(readLogIdentity);

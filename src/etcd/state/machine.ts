@@ -22,7 +22,10 @@ export type Machine = {
 
 /** The files that do not go through `Disk`, because they are mapped or read synchronously. */
 export interface Stores {
-  /** Opens the store in a folder at its last checkpoint; an empty one if there is none. */
+  /**
+   * Opens the store in a folder at its last checkpoint (the last state known to be on disk). Opens
+   * an empty store if there is no checkpoint.
+   */
   open(options: LmdbOptions): Promise<Store>;
   /**
    * Builds a durable store in a new folder from etcd's buckets, and lets `change` add to it. After

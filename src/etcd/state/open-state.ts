@@ -46,7 +46,9 @@ export type StateSettings = Machine & {
   /** Tokens belong to the process. They survive a snapshot that has the same auth revision. */
   readonly tokens: SimpleTokens;
   readonly meter?: StateMeter;
-  /** `--store-check-interval`. Without it the store is not walked. */
+  /**
+   * `--store-check-interval`. Without it, the store is not checked for damage in the background.
+   */
   readonly storeCheckMs?: number;
 };
 
@@ -77,7 +79,8 @@ export async function openState(
   const backend = await ReplaceableBackend.open(path, options);
   await opened?.(backend);
   const measured = backend.measureSlack();
-  // Without the estimate, the first write to a store that has room could raise NOSPACE.
+  // The quota does not count the unused room in half-empty pages, which `measured` estimates.
+  // Without that estimate, the first write to a store that has room could raise NOSPACE.
   if (backend.sizeBytes() > (settings.quotaBytes ?? Infinity) / 2) await measured;
   const { listCache } = limits;
   const state = loadState(backend, {

@@ -18,8 +18,8 @@ export function applySnapshotMembers(backend: Backend, snapshot: Snapshot, log: 
 }
 
 /**
- * Copies the members from a snapshot's outline to the loaded state. They cannot be derived again,
- * because the snapshot's raft message is not stored.
+ * Copies the members from a snapshot's outline (its state without the keys) to the fully loaded
+ * state. They cannot be derived again, because the snapshot's raft message is not stored.
  */
 export function copyMembers(outline: Backend, whole: Backend): void {
   whole.write((txn) => {

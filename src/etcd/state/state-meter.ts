@@ -50,7 +50,10 @@ export class StateMeter {
     };
   }
 
-  /** The whole state was hashed, or the history up to a revision. */
+  /**
+   * Records the duration of a Hash call, which covers the whole state. A HashKV call covers the
+   * keys up to a revision.
+   */
   hashedWhole(seconds: number): void {
     this.#metrics.store.hashSeconds.observe(seconds);
   }

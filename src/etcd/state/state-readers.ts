@@ -33,8 +33,9 @@ type Reader = { readonly close: (reason?: Error) => void; readonly assertOpen: (
 const ROOM_CHECK_MS = 1_000;
 
 /**
- * Snapshots and hashes of a whole state. Each reads from a pin, so writes and compactions go on.
- * The store cannot reuse pages meanwhile and grows, so a reader is cut off before the volume fills.
+ * Snapshots and hashes of a whole state. Each reads from a pin (a read transaction that stays
+ * open), so writes and compactions go on. The store cannot reuse pages meanwhile and grows, so a
+ * reader is cut off before the volume fills.
  */
 export class StateReaders {
   readonly #settings: StateSettings;
@@ -135,7 +136,9 @@ export class StateReaders {
     for (const reader of Array.from(this.#readers)) reader.close();
   }
 
-  /** Yields to the event loop after every step and, while clients write, rests after each slice. */
+  /**
+   * Yields to the event loop after every step and, while clients write, also rests at intervals.
+   */
   #turnsBetweenWrites({ store }: OpenState, job: Job): () => Promise<void> {
     const { clock } = this.#settings;
     const yieldToLoop = (): Promise<void> => store.sharing.scheduler.turn(job);

@@ -12,10 +12,16 @@ export type StoreCheckerParts = Machine & {
   readonly dir: DataDir;
   readonly log: Log;
   readonly damage: StoreDamage;
-  /** The time between walks. Without it, as in offline commands, there are none. */
+  /**
+   * The time between two walks. A walk reads all pages and records of the store, to find damage.
+   * Without this setting, as in offline commands, there are no walks.
+   */
   readonly storeCheckMs?: number | undefined;
   readonly hasOtherVoters: () => boolean;
-  /** Drops the lists that were cached before a hole was known. */
+  /**
+   * A hole is a range of keys that damage makes unreliable, and that is then fenced off: reads and
+   * writes in it fail. This drops the Range responses that were cached before a hole was known.
+   */
   readonly forgetLists: () => void;
 };
 
@@ -29,8 +35,8 @@ const retryMs = 600_000;
 
 /**
  * Decides when the store is walked, which checks all of its pages and records, and keeps this
- * member's finding of damage. A finding comes from a read or a walk, survives a restart, and is
- * cleared by a walk that finds nothing (docs/adr/0034-checksums.md).
+ * member's finding: one sentence that describes the damage. A finding comes from a read or a walk,
+ * survives a restart, and is cleared by a walk that finds nothing (docs/adr/0034-checksums.md).
  */
 export class StoreChecker implements DamageListener {
   readonly #parts: StoreCheckerParts;
@@ -118,8 +124,8 @@ export class StoreChecker implements DamageListener {
 
   /**
    * Throws DamageError if the index has lost records, or has outdated versions of them. Entries may
-   * have been applied on top of that index, and the history is then wrong although its checksums
-   * match.
+   * have been applied on top of that index, and the versions that they have stored are then wrong
+   * although their checksums match.
    */
   async verifyIndex(backend: ReplaceableBackend, signal: AbortSignal | undefined): Promise<void> {
     if (backend.hasChecksums !== true) return;
@@ -148,7 +154,7 @@ export class StoreChecker implements DamageListener {
     const { signal } = this.#closing;
     for (let hasEnded = await first; !signal.aborted; ) {
       const { promise: woken, resolve } = Promise.withResolvers<void>();
-      // `every` does not keep the process alive.
+      // The timer of `clock.every` does not keep the process alive.
       const stop = clock.every(hasEnded ? intervalMs : Math.min(intervalMs, retryMs), resolve);
       if (this.#woken.signal.aborted) resolve();
       this.#woken.signal.addEventListener('abort', () => resolve());

@@ -25,7 +25,7 @@ const leaseIdBytes = 8;
 /** Leaves of all tables but the history keep an eighth free; branch pages add a few percent. */
 const leafFill = 7 / 8;
 const branchFactor = 1.02;
-/** What a key takes in a bulk load's memory, beside its own bytes. */
+/** What a key takes in memory while a new store is built, beside the key's own bytes. */
 const heldBytesPerKey = 64;
 
 /**
@@ -41,7 +41,10 @@ export async function estimateStoreBytes(
 ): Promise<number> {
   const history = new Pages();
   const others = new Pages();
-  /** A load that outgrows its memory may write a key's index record out for each version. */
+  /**
+   * If the index outgrows memory while the store is built, it is written to a temporary file. In
+   * the worst case, that file gets a key's index record once for each version of the key.
+   */
   const spilled = new Pages();
   const found = new KeyValueOffsets();
   let stepBytes = 0;

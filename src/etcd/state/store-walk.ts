@@ -24,8 +24,9 @@ const hurryBytes = 64 * 1024 * 1024;
 const roomCheckMs = 1_000;
 
 /**
- * Walks a store while clients use it. Returns true if it has found no damage. It rejects if the
- * walk cannot finish, for example after an I/O error, which proves nothing about the store.
+ * Walks a store, that is, checks all of its pages and records, while clients use it. Returns true
+ * if it has found no damage. It rejects if the walk cannot finish, for example after an I/O error,
+ * which proves nothing about the store.
  */
 export async function walkStore(walk: StoreWalk): Promise<boolean> {
   const { backend, only, found } = walk;

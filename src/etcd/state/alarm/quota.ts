@@ -17,7 +17,9 @@ export function txnCost(request: TxnRequest): number {
 }
 
 /**
- * Only puts have a cost, so a replica that is out of space still applies leases and compactions.
+ * The cost of one step by which a replica (a live copy of another cluster) replays that cluster's
+ * changes. Only puts have a cost, so a replica that is out of space still applies leases and
+ * compactions.
  */
 export function replayCost({ revision }: Step): number {
   let cost = 0;

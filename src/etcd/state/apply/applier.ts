@@ -52,7 +52,7 @@ export type Outcome =
       readonly kind: 'answer';
       /** The encoded response without its header (field 1). */
       readonly body: Uint8Array;
-      /** Follows `body` in the response of a long entry. */
+      /** The chunks that follow `body` in the response of a `LongEntry`. */
       readonly rest?: readonly Uint8Array[];
       readonly revision: number;
     }
@@ -78,7 +78,7 @@ export class AppliedEntry {
   changes: readonly Change[] = noChanges;
   /**
    * True if the entry made too many changes to keep, so `changes` is empty. Watchers then read the
-   * changes from the history.
+   * changes from the store.
    */
   hasSpilled = false;
   /** The empty entry that starts a leader's term: the leader promotes its lessor after it. */
@@ -89,7 +89,7 @@ export class AppliedEntry {
   compaction: AppliedCompaction | undefined = undefined;
   /** The alarm to propose when this entry exceeded the quota and NOSPACE is not yet active. */
   alarmToRaise: AlarmRequest | undefined = undefined;
-  /** Set if the entry has bumped the revision, so that every watcher's position is compacted. */
+  /** Set if the entry has made the revision jump ahead, which compacts every watcher's position. */
   bump: Bump | undefined = undefined;
   alarmsChanged = false;
   membersChanged = false;
@@ -118,7 +118,10 @@ export type DecodedRequest = { readonly put?: PutRequest; readonly txn?: TxnRequ
 /** A request that this member proposed and whose caller is still waiting. */
 export type OwnRequest = { readonly requestId: bigint; readonly request: DecodedRequest };
 
-/** An entry that is applied in slices. Readers see none of its changes until the last slice. */
+/**
+ * An entry that visits so many keys that it is applied in slices, over several turns of the event
+ * loop. Readers see none of its changes until the last slice.
+ */
 export type LongEntry = {
   readonly request: InternalRaftRequest;
   /** 0n when no caller on this member is waiting. */
@@ -142,7 +145,7 @@ type LongParts = Pick<Batch, 'isAwaited' | 'timing'> & {
   readonly spilled: (changes: readonly Change[]) => void;
 };
 
-/** Background work starts only when the batch is committed. */
+/** A compaction that an entry has scheduled. It starts only when the batch is committed. */
 type Scheduled = { readonly entry: AppliedEntry; readonly job: CompactionJob };
 
 /** State shared by all entries of a batch. */
@@ -189,8 +192,8 @@ export class Applier {
   }
 
   /**
-   * Prefetches the data these entries need while the store is disk-bound. Skipping it is safe, but
-   * the event loop then blocks on the disk.
+   * Prefetches the data these entries need while the store's pages must be read from the disk.
+   * Skipping the prefetch is safe, but the event loop then blocks on the disk.
    */
   readAhead(entries: readonly Entry[]): Promise<void> | undefined {
     const { ahead } = this.#state.store;
@@ -378,7 +381,10 @@ export class Applier {
     this.#end(context, request, applied, batch.timing);
   }
 
-  /** Throws if an alarm, the proposer's permissions or the role of a replica forbid the request. */
+  /**
+   * Throws if an alarm or the proposer's permissions forbid the request, or if it is not allowed on
+   * a replica (a read-only copy of another cluster).
+   */
   #begin(context: ApplyContext, request: InternalRaftRequest, applied: AppliedEntry): void {
     context.next(applied.index, applied.requestId !== 0n);
     context.write.next();

@@ -19,7 +19,10 @@ export function bumpTo({ state, write }: ApplyContext, revision: number): Compac
   return { ...compaction, bumpedFrom };
 }
 
-/** A repeated entry changes nothing. A replica keeps its source's revisions. */
+/**
+ * Applies a request to raise the revision. A repeated request changes nothing. Neither does a
+ * request on a replica (a live copy of another cluster), which must keep that cluster's revisions.
+ */
 export function applyRaise(
   context: ApplyContext,
   { revision }: RevisionRaise,

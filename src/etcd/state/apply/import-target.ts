@@ -12,7 +12,9 @@ import { shortKeyBytesMax } from '../mvcc/long-keys.ts';
  * each.
  */
 export interface ImportTarget {
-  /** For every bucket but the history and the index. */
+  /**
+   * Used for every bucket but `history` (all versions of keys) and `index` (each key's newest one).
+   */
   readonly txn: PointTxn;
   readIndex(key: Uint8Array, start: number, end: number, into: IndexUpdate): void;
   /** The key must be that of the last `readIndex`. */

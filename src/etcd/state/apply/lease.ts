@@ -30,8 +30,8 @@ export function* applyLeaseRevoke(
     write.asked.deletes += keys.length;
     for (const key of keys) write.deleteKey(key);
   }
-  // The lease is removed in the last slice, so that no client finds it gone while its keys can
-  // still be read.
+  // A large revocation takes several turns of the event loop. The lease is removed in the last one,
+  // so that no client finds it gone while its keys can still be read.
   state.lessor.revoke(write.txn, ID);
   return emptyBytes;
 }

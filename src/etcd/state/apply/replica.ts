@@ -1,6 +1,8 @@
 /**
- * Applies the entries of a replica. A revision is applied only if it is the next one, and every
- * other step is safe to repeat. So retries and a second follower are harmless.
+ * Applies the entries of a replica, which is a cluster that is a live copy of another cluster, its
+ * source. The entries come from the "follower", which here is not raft's but the process that
+ * replays the source's changes. A revision is applied only if it is the next one, and every other
+ * step is safe to repeat. So retries and a second follower are harmless.
  */
 import { emptyBytes, latin1Text } from '../../../base/bytes.ts';
 import { revisionBump } from '../../../base/revision-bump.ts';
@@ -83,7 +85,8 @@ function applyChange(
 }
 
 /**
- * Whether each put gets the source's version and create revision, and each deletion finds its key.
+ * Whether the source's revision fits this store: each put would get the same version and create
+ * revision as in the source, and each deletion would find its key.
  */
 function* fits({ write }: ApplyContext, { revision, changes }: Revision): Steps<boolean> {
   // A transaction with an open-ended range can change one key twice.
@@ -108,8 +111,8 @@ export function applyStep(context: ApplyContext, step: Step): CompactionJob | un
   const { state, write } = context;
   const { leases, compaction, report, check, stop, request, refusal: refused } = step;
   if (step.hold !== undefined) state.replica.heldUntilMs = context.nowMs + step.hold.ms;
-  // A stopped replica still records requests and their refusals. Otherwise a request would stay
-  // open forever.
+  // A replica that has stopped following still records requests for its promotion, and their
+  // refusals. Otherwise a request would stay open forever.
   const isAnswer = (request ?? refused) !== undefined && state.replica.isActive;
   const record = isAnswer ? state.replica.record : followingRecord(context);
   if (record === undefined) return undefined;
@@ -161,8 +164,8 @@ function merged({ report: last, seededMs }: ReplicaRecord, report: Report): Repo
 }
 
 /**
- * Ends the role of a replica. A forced promotion bumps the revision past every revision that the
- * source may have reached.
+ * Promotes the replica to an ordinary cluster. A forced promotion moves the revision past every
+ * revision that the source may have reached.
  */
 export function applyPromotion(context: ApplyContext, asked: Promotion): CompactionJob | undefined {
   const { state, write, index, nowMs } = context;

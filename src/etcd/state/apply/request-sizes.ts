@@ -1,7 +1,8 @@
 /**
- * Lower bounds for the source's `--max-request-bytes` and `--max-txn-ops`, inferred from what the
- * source has stored. No call reports those flags, and a replica enforces its own values once it is
- * promoted.
+ * A replica is a live copy of another cluster, its source. This file infers lower bounds for the
+ * source's `--max-request-bytes` and `--max-txn-ops` from what the source has stored, because no
+ * call reports those flags. The bounds matter because a replica enforces its own values once it is
+ * promoted to an ordinary cluster.
  */
 import { compareBytes, equalBytes } from '../../../base/bytes.ts';
 import type { Steps } from '../../../base/steps.ts';

@@ -18,7 +18,7 @@ export interface BucketImport {
   buckets(): readonly string[];
   /** In ascending key order. */
   entries(bucket: string): Iterable<readonly [Uint8Array, Uint8Array]>;
-  /** The same entries, faster. */
+  /** Yields the same entries as `entries`, but faster. */
   placed?(bucket: string): PlacedCursor;
 }
 
@@ -46,7 +46,8 @@ export async function importBuckets(
     backend.write((txn) =>
       importer.step(new TxnTarget(txn, importer.index, seen), limits.importStep),
     );
-    // Pages are reused only across checkpoints, and each step writes the same ones again.
+    // lmdb reuses freed pages only after a checkpoint (a sync of the store). Each step rewrites the
+    // same pages, so the file would grow without one.
     await backend.checkpoint();
     await yieldToLoop();
   }

@@ -18,12 +18,15 @@ export type BucketExport = {
     readonly name: string;
     /** In ascending key order; may be called more than once. */
     readonly entries: () => Iterable<readonly [Uint8Array, Uint8Array]>;
-    /** The same entries, faster. */
+    /** Yields the same entries as `entries`, but faster. */
     cursor?(sizesOnly?: boolean): Cursor;
   }[];
 };
 
-/** Buckets that are the same here and in etcd; the tenth, `key`, is made from `history`. */
+/**
+ * The buckets that are the same here and in etcd. etcd's tenth bucket, `key`, is made from our
+ * table `history`, which holds every version of every key.
+ */
 export const verbatimBuckets: readonly Bucket[] = [
   'alarm',
   'auth',
@@ -41,8 +44,9 @@ const authRevisionKey = Buffer.from('authRevision');
 const firstAuthRevision = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1);
 
 /**
- * All of etcd's buckets, empty ones too, by name. The transaction must stay pinned while it is
- * used. Only another member gets the record of a replica.
+ * All of etcd's buckets, empty ones too, by name. The transaction must stay open while the result
+ * is used. The record that marks a cluster as a replica of another cluster is exported only with
+ * `isForMember`.
  */
 export function exportBuckets(txn: ReadTxn, isForMember = false): BucketExport {
   const buckets = verbatimBuckets.map((name) => ({
@@ -63,7 +67,8 @@ export async function exportWithCursors(pin: ReadTxn, isForMember = false): Prom
     const cursor = (sizesOnly = false): Cursor => {
       if (name === 'key')
         return new KeyBucketCursor(open('history', { isUnverified: sizesOnly }), sizesOnly);
-      // These are translated, and small: a member keeps them in memory anyway.
+      // These buckets differ from etcd's and must be translated. They are small enough to copy,
+      // since a member keeps them in memory anyway.
       const isTranslated = name.startsWith('auth') || name === 'meta';
       return isTranslated ? new IterableCursor([...entries()]) : open(name as Bucket);
     };

@@ -122,7 +122,10 @@ function checkRange({ state, write }: ApplyContext, { revision }: RangeRequest):
 
 type OpBody = { readonly tag: number; readonly body: ResponseBody };
 
-/** `isFollowed` tells whether an operation after this path may change something. */
+/**
+ * Runs the operations of a path. `isFollowed` tells whether an operation after this path may change
+ * something.
+ */
 function* runPath(
   context: ApplyContext,
   path: Path,

@@ -63,7 +63,10 @@ export class AuthStore {
   #isEnabled: boolean;
   #revision: number;
 
-  /** The tokens belong to the process, not to the state: `LiveState` decides if they stay. */
+  /**
+   * The tokens belong to the process and not to the store. When a snapshot replaces the store,
+   * `LiveState` decides whether they stay.
+   */
   static load(txn: ReadTxn, tokens: SimpleTokens): AuthStore {
     const store = new AuthStore(readAuth(txn), tokens);
     for (const user of readUsers(txn)) store.#users.set(utf8Text(user.name), user);

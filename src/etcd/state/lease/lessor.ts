@@ -25,7 +25,10 @@ type Lease = {
    * When the lease's TTL last started to run: at the grant, a renewal or the lessor's promotion.
    */
   renewedMs: number;
-  /** When the lease expires, not counting the extension for a pause. Infinity while demoted. */
+  /**
+   * When the lease expires, not counting the extension for a pause (see `setPaused`). Infinity
+   * while demoted.
+   */
   expiryMs: number;
   /** When `expired` next reports the lease: at its expiry, or later for a retry. */
   noticeMs: number;
@@ -34,9 +37,9 @@ type Lease = {
   /** When the next checkpoint is due; Infinity if not scheduled. */
   checkpointMs: number;
   /**
-   * Used only on a replica. `askedRevision` is the revision at which the source was asked for this
-   * lease's TTL. `firstKeyRevision` is the revision at which the lease last went from no key to
-   * one.
+   * Used only on a replica, which is a live copy of another cluster, its source. `askedRevision` is
+   * the revision at which the source was asked for this lease's TTL. `firstKeyRevision` is the
+   * revision at which the lease last went from no key to one.
    */
   askedRevision: number;
   firstKeyRevision: number;
@@ -87,8 +90,8 @@ const expiriesPerSecond = 750;
  *   demoted ──promote──▶ primary      every expiry starts anew: at least its TTL from now
  *   primary ──demote───▶ demoted      nothing expires; the new leader counts
  *
- * On a replica the source decides when leases expire. So the lessor is held there: even on the
- * leader, it stays demoted until `release`.
+ * On a replica (a live copy of another cluster), that other cluster decides when leases expire. So
+ * the lessor is held on a replica: even on the leader, it stays demoted until `release`.
  *
  * The set of leases is replicated and changes only through the applier. Expiry times exist only
  * while this member leads. No clock is read in here: monotonic milliseconds come as arguments.
@@ -374,7 +377,7 @@ export class Lessor {
     if (lease.checkpointMs < Number.POSITIVE_INFINITY) return;
     lease.checkpointMs = nowMs + intervalMs;
     this.#checkpointHeap.push({ id: lease.id, atMs: lease.checkpointMs });
-    // Revoked leases leave entries behind, as in the other heap.
+    // Revoked leases leave stale entries behind, as they do in the heap of expiries.
     if (this.#checkpointHeap.size <= 2 * this.#leases.size + 64) return;
     this.#checkpointHeap.clear();
     for (const { id, checkpointMs: atMs } of this.#leases.values()) {

@@ -14,9 +14,9 @@ export const oldestPeerVersion: EtcdVersion = { major: 3, minor: 5 };
 
 /**
  * The server version that a member reports to its peers. A leader, whether Go etcd or etcd-ts,
- * raises the cluster version to the lowest version that the members report. So one member can hold
- * the cluster version by reporting it as its own. If that member does not know the cluster version
- * yet, it reports the lowest version that may be in use.
+ * raises the cluster version to the lowest version that the members report. So one member can keep
+ * the cluster version from rising (`isHolding`) by reporting that version as its own. If that
+ * member does not know the cluster version yet, it reports the lowest version that may be in use.
  */
 export function versionForPeers(isHolding: boolean, clusterVersion: string | undefined): string {
   if (!isHolding) return servedEtcdVersion;
@@ -58,7 +58,7 @@ export function shortVersion({ major, minor }: EtcdVersion): string {
   return `${major}.${minor}`;
 }
 
-/** Negative: a is lower. */
+/** Returns a negative number if `a` is lower than `b`. */
 export function compareVersions(a: EtcdVersion, b: EtcdVersion): number {
   return a.major - b.major || a.minor - b.minor;
 }

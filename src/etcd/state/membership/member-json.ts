@@ -2,9 +2,10 @@ import type { ConfState } from '../../../proto/generated/raftpb.ts';
 import { parseBigJson } from '../../../proto/ids.ts';
 import type { Member } from './member.ts';
 
-/*
- * Members as Go's encoding/json writes them, byte for byte: in buckets, in conf changes and between
- * peers. Ids are JSON numbers up to 2^64 − 1, which JSON.parse and JSON.stringify would round.
+/**
+ * Encodes members as Go's encoding/json writes them, byte for byte: in buckets, in conf changes and
+ * between peers. Ids are JSON numbers up to 2^64 − 1, which JSON.parse and JSON.stringify would
+ * round.
  */
 
 /** A member as a conf change carries it. */

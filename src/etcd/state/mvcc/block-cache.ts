@@ -11,7 +11,10 @@ import {
 
 export type BlockCacheBounds = {
   readonly bytesMax: number;
-  /** A block is closed when it has this many bytes. */
+  /**
+   * A list is the answer to a Range request for many keys, and a block is the encoded entries of
+   * some adjacent keys of a list. A block is closed when it has this many bytes.
+   */
   readonly blockBytes: number;
   /** A list that reads fewer keys from the store is not cached. */
   readonly keysMin: number;
@@ -21,11 +24,20 @@ export type BlockCacheBounds = {
 
 /** The most changed keys that a block refreshes individually. */
 const blockChangesMax = 32;
-/** A sliced read stops filling the cache after this many concurrent changes. */
+/**
+ * A long read takes several turns of the event loop, between which keys may change. It stops
+ * filling the cache after this many such changes.
+ */
 const fillChangesMax = 4_096;
-/** Lists fill the cache up to this share. The rest is for counts and for blocks that grow. */
+/**
+ * Lists fill the cache up to this fraction of its size. The rest is for counts and for blocks that
+ * grow.
+ */
 const filledShare = 7 / 8;
-/** An eviction leaves this share, because each one visits every block. */
+/**
+ * An eviction shrinks the cache to this fraction. It frees that much at once because each eviction
+ * visits every block.
+ */
 const keptShare = 3 / 4;
 /** A full cache evicts blocks only after lists have missed it by this multiple of its size. */
 const missedPerEviction = 2;

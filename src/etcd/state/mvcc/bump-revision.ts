@@ -9,8 +9,8 @@ import { etcdRevisionKey, historyKey } from './revision.ts';
  * open store must do this through its own `bump`; otherwise the next opening runs that compaction.
  */
 export function bumpRevision(txn: WriteTxn, revision: number): void {
-  // etcd's compaction would remove the records of earlier bumps, and ours would not, so the hashes
-  // would differ.
+  // The records of earlier calls are removed. etcd's compaction would remove them and ours would
+  // not, so the hashes would differ.
   for (const key of earlierBumps(txn)) txn.delete('history', key);
   const record = Buffer.alloc(historyHeaderBytesMax);
   const length = writeHistoryHeader(record, 0, revision, false, 0, 0, false, 0, 0);

@@ -141,7 +141,7 @@ export class Deletion implements Change {
   }
 }
 
-/** Decodes a history record. */
+/** Decodes a record of the history, the table that holds every version of every key by revision. */
 export function changeOf(main: number, sub: number, record: Uint8Array): Change {
   const { previous, previousIsTombstone } = readHistoryHeader(record, main);
   const stored = keyValueOf(record);

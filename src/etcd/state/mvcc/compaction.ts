@@ -32,7 +32,8 @@ export const scheduledCompactKey = Buffer.from('scheduledCompactRev');
 /**
  * A key in the bucket `local`. It holds the revision of the last finished compaction, provided that
  * every compaction since the last sweep has checked all old records. Compactions of 0.2.0 and
- * earlier could miss versions, which then outlived their keys as orphans.
+ * earlier could miss versions, which then outlived their keys as orphans. A sweep is a compaction
+ * that only looks for such leftovers, in all old records.
  */
 const sweptKey = Buffer.from('sweptRev');
 
@@ -44,7 +45,8 @@ const sweptKey = Buffer.from('sweptRev');
 const creditPerWrite = 4;
 const creditMax = 8 * limits.compactionStepRecords;
 /**
- * The pages that one commit may change. A checkpoint writes them, and WAL writes wait behind it.
+ * The pages that one commit may change. The next checkpoint (a sync of the store) writes them, and
+ * WAL writes wait behind it.
  */
 const pagesPerCommit = 400;
 const recordsPerPage = 8;
@@ -58,8 +60,8 @@ export type CompactionJob = {
   /** Whether etcd would remember the hash of this compaction. */
   readonly wantsHash: boolean;
   /**
-   * Set for a bump, to the revision before it. The bump has removed old records, so hashes from
-   * earlier compactions are no longer valid.
+   * Set if the revision has jumped ahead (a bump), to the revision before the jump. The bump has
+   * removed old records, so hashes from earlier compactions are no longer valid.
    */
   readonly bumpedFrom?: number;
 };
@@ -79,7 +81,10 @@ type CompactionContext = {
   readonly backend: Backend;
   readonly index: KeyIndex;
   readonly stepRecords: number;
-  /** The hashed spans of the compaction that ended at this compaction's `from`. It may be empty. */
+  /**
+   * A span is a range of revisions with the hash of its remaining records (hashed-spans.ts). These
+   * are the spans of the compaction that ended at this compaction's `from`. There may be none.
+   */
   readonly spans: readonly Span[];
   readonly ahead: Pick<ReadAhead, 'history' | 'records' | 'obsolete'>;
   /** Resolves when the next step may run. False means stop; a restart resumes the job. */
@@ -110,8 +115,8 @@ export type CompactionEnd = {
 
 /**
  * Deletes the versions that no read at or after `to` needs: versions that were superseded at or
- * before `to`, and tombstones before `to`. It reads the history up to `to`, and returns undefined
- * if it is stopped.
+ * before `to`, and tombstones before `to`. It reads the history (the table of all versions, by
+ * revision) up to `to`, and returns undefined if it is stopped.
  *
  * A record up to `from` is compared with the index, so whatever an earlier compaction left behind
  * is deleted now. A record after `from` marks its predecessor as obsolete, which is cheaper. That
@@ -229,8 +234,8 @@ class Compaction {
   }
 
   /**
-   * Marks each span that loses a record with 1. If reading all spans is less work than finding
-   * those, it marks them all.
+   * Returns a 1 for each span that loses a record. If reading all spans is less work than finding
+   * those spans, it returns a 1 for all of them.
    */
   async #findChangedSpans(): Promise<Uint8Array | undefined> {
     const { spans } = this.#context;
@@ -368,7 +373,8 @@ class Compaction {
     writeHistoryKey(scratchKey, main, sub);
     if (obsolete.isTombstone) this.#forgetKey(txn, obsolete);
     txn.delete('history', scratchKey);
-    // Neighbours share a page; the factor keeps the pages of large transactions apart.
+    // Estimates the record's page: records with adjacent revisions share one. The factor 1,024
+    // gives each page of a large transaction a number of its own.
     const page = 1_024 * Math.floor(main / recordsPerPage) + Math.floor(sub / recordsPerPage);
     if (page !== this.#lastPage) this.#pages += 1;
     this.#lastPage = page;

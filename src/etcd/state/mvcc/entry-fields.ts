@@ -1,6 +1,9 @@
 import { VarintReader } from '../../../proto/fields.ts';
 
-/** The fields of a list entry (entry-run.ts) that sorting and filtering use. */
+/**
+ * The fields that sorting and filtering use, of one encoded KeyValue in a Range response.
+ * entry-run.ts describes such an entry.
+ */
 export type EntryFields = {
   /** The entry is `bytes` from `start` to `end`; its message starts at `message`. */
   readonly bytes: Buffer;
@@ -18,7 +21,10 @@ export type EntryFields = {
   valueEnd: number;
 };
 
-/** Where `bytes` lie. Asking an array for that is a call into the runtime. */
+/**
+ * The buffer and offset of `bytes`. They are cached, because asking a typed array for them is a
+ * call into the runtime.
+ */
 type ChunkMemory = { readonly buffer: ArrayBufferLike; readonly offset: number };
 
 const scratchReader = new VarintReader();

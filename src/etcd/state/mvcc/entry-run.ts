@@ -23,7 +23,7 @@ const scratchReader = new VarintReader();
 /** A key's new entry, or undefined if the key was deleted. */
 export type EntryChange = { readonly key: Uint8Array; readonly entry: Uint8Array | undefined };
 
-/** The entries of adjacent keys. Immutable, because responses hold views of it. */
+/** A run holds the entries of adjacent keys. Immutable, because responses hold views of it. */
 export class EntryRun {
   readonly bytes: Buffer;
   /** Where each entry starts, and where the last one ends. */

@@ -20,8 +20,8 @@ export type HashKvResult = {
 export type HashKvAnswer = HashKvResult & {
   readonly revision: number;
   /**
-   * What a member with the same data answers once it has compacted at `hashRevision`, if that is
-   * not `hash`. As in etcd, the two differ only when no key is live.
+   * The hash that a member with the same data answers once it has compacted at `hashRevision`, if
+   * that is not `hash`. As in etcd, the two differ only when no key is live.
    */
   readonly compactionHash?: number;
   /**
@@ -42,8 +42,8 @@ const bytesPerStep = 512 * 1024;
  * Computes etcd's hash of the records up to `revision`. It covers every record above
  * `compactRevision`, but only live records below it, so members agree however far their background
  * deletion has got. If no key is live at `revision`, etcd hashes whatever it has not deleted yet,
- * and we hash what etcd will have left when it is done. Call it directly after `pin()`, outside a
- * long write.
+ * and we hash what etcd will have left when it is done. Call it directly after `Backend.pin`, and
+ * not while a `LongWrite` is open.
  */
 export async function hashKvOf(
   pin: PinnedRead,
@@ -87,7 +87,7 @@ type Hashed = {
   readonly onlyAlive: boolean;
 };
 
-/** One pass over the history. */
+/** One pass over the history, the table that holds every version of every key by revision. */
 class HashPass {
   isDone = false;
   anyAlive = false;

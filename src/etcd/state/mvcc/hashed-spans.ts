@@ -1,6 +1,9 @@
 import { combineHashes, type HashPart, KvHasher } from './kv-hasher.ts';
 
-/** The live records from the previous span's `end` up to, but without, the revision `end`. */
+/**
+ * A span is a range of revisions, from the previous span's `end` up to but excluding its own `end`,
+ * with the hash of the live records in that range.
+ */
 export type Span = HashPart & { readonly end: number; readonly records: number };
 
 /** About 1 MB. Beyond this, spans get twice as long. */

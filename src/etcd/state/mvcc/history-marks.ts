@@ -1,5 +1,6 @@
 /**
- * A compaction at `last` removes all of these bytes, and a compaction before `first` removes none.
+ * A mark counts the bytes of old versions in a range of revisions. A compaction at `last` removes
+ * all of these bytes, and a compaction before `first` removes none.
  */
 type Mark = { readonly first: number; last: number; bytes: number };
 

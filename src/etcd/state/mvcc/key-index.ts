@@ -20,14 +20,18 @@ import { LongKeys, shortKeyBytesMax } from './long-keys.ts';
 
 /** Records by key, in byte order, whatever their lengths. Deleted keys stay until compaction. */
 export class KeyIndex {
-  /** Lets ranges skip `index_long` until the first long key is stored. Never reset. */
+  /**
+   * Keys that are too long for lmdb are in the table `index_long`. This lets ranges skip that table
+   * until the first long key is stored. It is never reset.
+   */
   #hasLongKeys: boolean;
   readonly #long = new LongKeys();
 
   /** Without `txn`, the index is that of an empty store. */
   constructor(txn: ReadTxn | undefined) {
     const first = () => [...(txn?.range('index_long', emptyBytes, undefined, { limit: 1 }) ?? [])];
-    // With a damaged record there the store still opens, and only the reads that reach it fail.
+    // If the first record of `index_long` is damaged, the store still opens, and only the reads
+    // that reach that record fail.
     this.#hasLongKeys = unlessDamaged(first)?.length !== 0;
   }
 
@@ -115,7 +119,10 @@ export function markTombstone(txn: PointTxn, key: Uint8Array, isDeleted: boolean
   else txn.delete('graves', key, graveTerm(key));
 }
 
-/** No short key sorts strictly between a long key's prefix and the key itself. */
+/**
+ * The first short key (one that fits into lmdb) to read for a range that begins at `from`. No short
+ * key sorts strictly between a long key's prefix and the long key itself.
+ */
 function shortStart(from: Uint8Array): Uint8Array {
   return from.length > shortKeyBytesMax ? afterPrefix(from) : from;
 }

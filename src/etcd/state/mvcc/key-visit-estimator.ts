@@ -21,7 +21,8 @@ const keysPerValue = 16;
 
 /**
  * Counts the keys that a request may visit, in both branches of a transaction, and stops just past
- * `keysMax`. The count decides only whether a request is applied in slices, never its result.
+ * `keysMax`. The count decides only whether a request is spread over several turns of the event
+ * loop, and never affects the request's result.
  */
 export class KeyVisitEstimator {
   readonly #txn: ReadTxn;

@@ -1,7 +1,10 @@
 import { compareBytes, equalBytes, isBefore } from '../../../base/bytes.ts';
 import type { EntryRun } from './entry-run.ts';
 
-/** Whether entries include values or have the `keys_only` form. */
+/**
+ * Whether the entries (the encoded KeyValues of a Range response) include values, or have the
+ * `keys_only` form.
+ */
 export type EntryForm = 'full' | 'keys';
 
 /** A key change: its effect on the key count, and whether the value is larger than a block. */
@@ -16,9 +19,9 @@ export type KeyChange = {
 const overheadBytes = 512;
 
 /**
- * The count, and optionally the entries, of the keys in [from, to). A block is exact at every
- * revision from `unchangedSince` to the latest; in a list for a past revision, only at that
- * revision.
+ * A block is a cached part of a Range response: the count, and optionally the entries, of the keys
+ * in [from, to). A block is exact at every revision from `unchangedSince` to the latest; in a list
+ * for a past revision, only at that revision.
  */
 export class ListBlock {
   readonly from: Uint8Array;
@@ -26,7 +29,10 @@ export class ListBlock {
   readonly to: Uint8Array | undefined;
   count: number;
   unchangedSince: number;
-  /** Updates leave the count exact, so the later pages of a list can still use it. */
+  /**
+   * Since this revision, no key of the block was created or deleted. Updates leave the count exact,
+   * so the later pages of a paginated list can still use it.
+   */
   sameKeysSince: number;
   full: EntryRun | undefined;
   keys: EntryRun | undefined;
@@ -67,7 +73,8 @@ export class ListBlock {
     this.unchangedSince = revision;
     this.count += delta;
     if (!this.hasEntries) return;
-    // A refresh is not sliced, so large values must go through the uncached path, which is.
+    // Refreshing a block's changed keys never yields to the event loop. So a block with a large
+    // value is dropped, and is read by the uncached path, which does yield.
     if (isLong) return this.dropEntries();
     if (this.changed.some((known) => equalBytes(known, key))) return;
     if (this.changed.length < changesMax) this.changed.push(copyKey(key));

@@ -6,7 +6,10 @@ import type { EntryForm, ListBlock } from './list-block.ts';
 import { liveKeyValue } from './live-version.ts';
 import type { ReadPoint } from './read-point.ts';
 
-/** Reads the keys of a block that changed since its entries were made. */
+/**
+ * Updates a cached block of a Range response (list-block.ts), by reading the keys that have changed
+ * since its entries were made.
+ */
 export function refresh(point: ReadPoint, block: ListBlock, revision: number): void {
   const form: EntryForm = block.full === undefined ? 'keys' : 'full';
   const changes: EntryChange[] = [];

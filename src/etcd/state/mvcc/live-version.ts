@@ -37,7 +37,10 @@ export function findKeyValue(
   place.skip(keyValueOffset(place.bytes, place.start));
 }
 
-/** The history knows only a damaged record's revision, while the client knows only its key. */
+/**
+ * Adds the key to the error for a damaged record. The error names only the record's revision, while
+ * the client knows only its key.
+ */
 function naming(key: Uint8Array, error: unknown): unknown {
   return error instanceof DamageError ? error.about(keyName(key)) : error;
 }

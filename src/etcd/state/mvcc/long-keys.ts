@@ -17,7 +17,9 @@ type Getter = Pick<ReadTxn, 'get'>;
 type List = {
   readonly prefix: Uint8Array;
   readonly entries: LongEntry[];
-  /** The transaction that has unflushed changes of the entries. */
+  /**
+   * The transaction in which the entries were changed, as long as those changes are not yet stored.
+   */
   changedIn: PointTxn | undefined;
 };
 

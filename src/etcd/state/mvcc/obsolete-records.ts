@@ -2,7 +2,10 @@ import type { Revision } from './revision.ts';
 
 export type ObsoleteRecord = Revision & { readonly isTombstone: boolean };
 
-/** Revisions of one group are sorted together. */
+/**
+ * Records are grouped by main revision, this many revisions to a group, and each group is sorted by
+ * itself.
+ */
 const groupMains = 1_024;
 /** The memory that a group itself takes, counted in records. */
 const groupRecords = 24;
@@ -13,7 +16,7 @@ const subValues = 2 ** 33;
 
 /**
  * The records that a compaction will delete. They are found in any order and taken in revision
- * order, so that each page of the history is changed once. A record takes one number of memory.
+ * order, so that each lmdb page is changed only once. A record takes one number of memory.
  */
 export class ObsoleteRecords {
   size = 0;

@@ -13,7 +13,10 @@ const entryBytesMax = lentBufferBytes / 4;
 export type BufferSource = { take(): Buffer; give(buffer: Buffer): void };
 const sharedPool: BufferSource = { take: borrowBuffer, give: returnBuffer };
 
-/** Writes the entries that the cache does not take straight into a response's chunks. */
+/**
+ * Writes the encoded KeyValues of a Range response straight into the response's chunks, if the list
+ * cache does not take them.
+ */
 export class PooledEntryWriter extends EntryWriter {
   readonly #chunks: Uint8Array[];
   readonly #pool: BufferSource;

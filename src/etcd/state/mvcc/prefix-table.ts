@@ -17,7 +17,8 @@ export class PrefixTable {
   indexOf(key: Uint8Array): number {
     const bytes = this.#bytes;
     const starts = this.#starts;
-    // The key shares this many bytes with the prefixes on either side, and so with all between.
+    // The key shares this many bytes with the prefixes at both ends of the search interval, and so
+    // with all prefixes between them.
     let lowShared = 0;
     let highShared = 0;
     for (let low = 0, high = starts.length - 1; low < high; ) {

@@ -16,7 +16,10 @@ import { VersionScan, type VersionVisitor } from './version-scan.ts';
 
 const scratchPlace = new ValueRef({ isOfScan: true, isRequired: true });
 
-/** What one prefix holds. Until its scan is complete, the counts are lower bounds. */
+/**
+ * The usage of one key prefix that has a quota. A scan first counts the existing keys. Until that
+ * scan is complete, the counts are lower bounds.
+ */
 export class PrefixCount implements VersionVisitor {
   readonly key: Uint8Array;
   /**
@@ -102,8 +105,9 @@ export class PrefixCount implements VersionVisitor {
     else this.old(bytes, main);
     // A damaged index can name a version that was replaced before, which is then subtracted twice.
     if (this.usedBytes < 0) return this.restartScan();
-    // Only small writes are charged to the allowance. A larger write can still arrive if it was in
-    // flight when the prefix became full, or came through a Go etcd member.
+    // A full prefix still accepts small writes up to a total, its allowance, and only small writes
+    // are charged to it. A larger write can still arrive if it was in flight when the prefix became
+    // full, or came through a Go etcd member.
     const { growthBytesMax, leasedKeyBytesMax } = limits.fullPrefix;
     const growth = this.usedBytes - usedBytes;
     const isSmall =

@@ -11,7 +11,8 @@ import { walk } from './walk.ts';
 
 /**
  * Counts the live keys of a range at a revision. Counts are cached and kept up to date, so a
- * paginated list counts its remainder only once.
+ * paginated list counts its remainder only once. A long count runs in slices, between which it
+ * yields to the event loop.
  */
 export function* countAt(point: ReadPoint, range: KeyRange, revision: number): Steps<number> {
   if (point.lists === undefined) return yield* countStored(point, range, revision);
@@ -35,7 +36,7 @@ export function* countAt(point: ReadPoint, range: KeyRange, revision: number): S
 function* countGap(point: ReadPoint, gap: KeyRange, revision: number): Steps<number> {
   const count = yield* countStored(point, gap, revision);
   const { lists } = point;
-  // A small range is as fast to count again as to look up.
+  // A small range is not cached, because counting it again is as fast as looking it up.
   if (lists === undefined || count < lists.cache.bounds.keysMin) return count;
   const to = gap.to && copyKey(gap.to);
   const block = new ListBlock(copyKey(gap.from), to, count, revision);
@@ -71,7 +72,10 @@ function* countInBlock(
   return yield* splitAndCount(point, block, from, endsBehind ? to : block.to, revision);
 }
 
-/** Counts part of a count-only block, and splits the block so that each part has its own count. */
+/**
+ * A block is a cached key range with its count (list-block.ts). This counts a part of a block that
+ * holds no entries, and splits the block so that each part has its own count.
+ */
 function* splitAndCount(
   point: ReadPoint,
   block: ListBlock,
@@ -99,7 +103,7 @@ function* splitAndCount(
   } else {
     parts.push(part(from, block.to, count));
   }
-  // Keys may have come or gone between two slices.
+  // A long count runs in slices, and keys may have been created or deleted between two of them.
   if (block.sameKeysSince === sameKeysSince) point.lists?.cache.split(block, parts);
   return count;
 }
@@ -129,8 +133,8 @@ function* countStored(point: ReadPoint, range: KeyRange, revision: number): Step
 /** lmdb counts this many keys in the time that reading one takes. */
 export const countedPerKey = 64;
 /**
- * Counting one stride takes its full time even if the range ends sooner. So the first stride is
- * short, and each next stride is twice as long.
+ * lmdb counts by skipping a number of keys, a stride. One stride takes its full time even if the
+ * range ends sooner. So the first stride is short, and each next stride is twice as long.
  */
 const firstStride = 1_024;
 

@@ -9,7 +9,10 @@ import { addLiveEntry, newestRevision } from './live-version.ts';
 import { type BufferSource, PooledEntryWriter } from './pooled-entry-writer.ts';
 import type { KeyRange, ReadPoint, StopThreshold } from './read-point.ts';
 
-/** The run size for uncached reads, where it matters little. */
+/**
+ * A run is one buffer with the encoded entries of adjacent keys. This is its size for uncached
+ * reads, where the size matters little.
+ */
 const runBytesDefault = 32 * 1024;
 /**
  * The size of a typical key with its index record. Counting it makes a range of deleted keys worth
@@ -17,8 +20,8 @@ const runBytesDefault = 32 * 1024;
  */
 const indexEntryBytes = 64;
 /**
- * Only the event loop can fill the cache. So bytes that a thread reads count for only this share as
- * misses, and cause evictions more slowly.
+ * Only the event loop can fill the cache. So bytes that a thread reads count as cache misses only
+ * with this fraction, and cause evictions more slowly.
  */
 const partMissedShare = 1 / 8;
 
@@ -40,8 +43,9 @@ export type ScanPart = Pick<RangeScan, 'chunks' | 'length' | 'sizeBytes' | 'next
 };
 
 /**
- * Reads a list in key order, one slice at a time. Cached blocks go into the response as views; the
- * gaps between them are read from the store, and cached while the cache has room.
+ * Reads the keys of a Range request in key order, one slice (a few milliseconds of work) at a time.
+ * Cached blocks go into the response as views; the gaps between them are read from the store, and
+ * cached while the cache has room.
  */
 export class RangeScan {
   /** Encoded entries (entry-run.ts), back to back. */
@@ -74,7 +78,10 @@ export class RangeScan {
     return this.#at;
   }
 
-  /** True at the end of the range, with `entriesMax` entries, or with `enough`. */
+  /**
+   * True at the end of the range, once `entriesMax` entries are read, or once the query's `enough`
+   * is reached.
+   */
   get isComplete(): boolean {
     const { entriesMax, enough } = this.#query;
     if (this.#at === undefined || this.length === entriesMax) return true;
@@ -143,9 +150,9 @@ export class RangeScan {
   }
 
   /**
-   * A page of a paginated list is not cached while the store is disk-bound. Its blocks could evict
-   * the cached count of the list's remainder, and the next page would then read that part of the
-   * index again.
+   * A page of a paginated list is not cached while the store must be read from the disk. Its blocks
+   * could evict the cached count of the list's remainder, and the next page would then read that
+   * part of the index again.
    */
   get #isColdPage(): boolean {
     return (

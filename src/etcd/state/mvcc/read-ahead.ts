@@ -45,7 +45,9 @@ export class ReadAhead {
     this.#options = options;
   }
 
-  /** Whether the store is disk-bound. Otherwise prefetching only costs time. */
+  /**
+   * Whether the store's pages must be read from the disk. Otherwise prefetching only costs time.
+   */
   get isWorthwhile(): boolean {
     return this.#options.waitsForDisk?.() ?? false;
   }
@@ -68,7 +70,8 @@ export class ReadAhead {
     const { key, rangeEnd, revision = 0, countOnly = false } = query;
     const startMs = this.#nowMs();
     const range = keyRange(key, rangeEnd);
-    // An earlier version of a key is found through the history, even without its value.
+    // An earlier version of a key is found through the history (the table of all versions), so the
+    // history is needed even if values are not.
     const needsHistory = !countOnly && (formOf(query) === 'full' || revision > 0);
     const keys = range ? await this.#range(range, keysMax, needsHistory).catch(() => 0) : 0;
     return { keys: Math.max(keys, limits.slowReadKeysMax), ms: this.#nowMs() - startMs };

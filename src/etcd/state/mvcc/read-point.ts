@@ -23,11 +23,14 @@ export type StopThreshold = { readonly entries: number; readonly bytes: number }
 export type ListCacheHandle = {
   readonly cache: BlockCache;
   readonly reader: number;
-  /** Set while the reader uses a pinned, possibly outdated state. */
+  /** Set while the reader uses a fixed view of the store, which later writes may have outdated. */
   fill: CacheFill | undefined;
 };
 
-/** The state that a sliced read shares with its prefetches. */
+/**
+ * The state that a read shares with its prefetches while pages must come from the disk. A long read
+ * runs in slices, which each take one turn of the event loop.
+ */
 export type ColdRead = {
   /** Whether the slice's budget is the number of keys that were prefetched for it. */
   isPrefetched: boolean;

@@ -10,7 +10,8 @@ import { isPointRead, type RangeResult, readKey, readRange } from './read-view.t
 
 /**
  * A generator that yields range queries, receives their results and returns the response. Between
- * them it may yield the number of keys that it has worked on, so that its slice can end.
+ * them it may yield the number of keys that it has worked on, so that its slice (its work in one
+ * turn of the event loop) can end.
  */
 export type ReadSteps<T> = Generator<RangeQuery | number, T, RangeResult>;
 
@@ -81,7 +82,10 @@ export class SlicedRead<T> {
     return (this.#result as { readonly value: T }).value;
   }
 
-  /** Tracks changes for the cache until `release`, because `read` will now get a pinned state. */
+  /**
+   * Tracks changes for the cache until `release`, because `read` will from now on get a fixed view
+   * of the store, which does not show them.
+   */
   hold(): void {
     const { lists } = this.#state;
     if (lists !== undefined) lists.fill = lists.cache.openFill();

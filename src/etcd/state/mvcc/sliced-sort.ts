@@ -3,7 +3,10 @@ import type { Budget, Steps } from '../../../base/steps.ts';
 /** This many comparisons take as long as reading one key. */
 const comparesPerKey = 16;
 
-/** A stable merge sort in slices, which keeps only the first `limit` items. */
+/**
+ * A stable merge sort that can yield to the event loop between its steps. It keeps only the first
+ * `limit` items.
+ */
 export class SlicedSort<T> {
   readonly #compare: (a: T, b: T) => number;
   readonly #limit: number;

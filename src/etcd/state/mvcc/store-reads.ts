@@ -39,7 +39,9 @@ class Outgrown {
 }
 
 /**
- * Runs a store's reads when the scheduler gives them time and the memory account gives them memory.
+ * Runs a store's reads when the scheduler gives them time and the memory account (the budget for
+ * memory that clients hold) gives them memory. A long read runs in slices of a few milliseconds, on
+ * a pin: a read transaction that stays open.
  */
 export class StoreReads {
   /** The reads of `readFromNow` that have not ended. */

@@ -66,7 +66,9 @@ export class StoreCounts {
   putBytes = 0;
 }
 
-/** One revision of a pinned history, which can be read more than once. */
+/**
+ * One revision in a pinned (unchanging) view of the store. Its changes can be read more than once.
+ */
 export type PinnedRevision = {
   visit(budget: Budget, each: (change: Change) => void): Steps<unknown>;
   previousKeyValue(change: Change): Uint8Array | undefined;
@@ -85,7 +87,7 @@ export type StoreOptions = {
   readonly listCache?: BlockCacheBounds;
   readonly readBounds?: ReadBounds;
   readonly sharing?: Sharing | undefined;
-  /** Whether the store is disk-bound; see ReadAhead. */
+  /** Whether the store's pages must be read from the disk; see ReadAhead. */
   readonly waitsForDisk?: () => boolean;
   /** True for the outline of a snapshot, which has its revision but not its keys. */
   readonly isLoading?: boolean;
@@ -94,7 +96,10 @@ export type StoreOptions = {
    */
   readonly damage?: { readonly finding: string | undefined; onChange(run: () => void): () => void };
   readonly observer?: StoreObserver;
-  /** Counters for metrics, passed in so that they survive a replacement of the store. */
+  /**
+   * True while the store has only the outline of a leader's snapshot: its revision, but not its
+   * keys.
+   */
   readonly counts?: StoreCounts;
   readonly compactionMeter?: CompactionMeter;
 };
@@ -104,7 +109,10 @@ export type StoreObserver = {
   hashed(seconds: number): void;
   /** Reports a compaction's hash, which is kept for comparison with other members. */
   hashKept(result: HashKvResult): void;
-  /** Reports that the sweep for orphaned versions has finished, with the number that it found. */
+  /**
+   * Reports that the search for orphaned versions (see `mayHoldOrphans`) has finished, with the
+   * number that it found.
+   */
   swept(orphans: number): void;
 };
 
@@ -198,10 +206,10 @@ export class MvccStore {
   }
 
   /**
-   * True if the history may hold orphans, which are old versions of keys that have been deleted. An
-   * export of such a store could bring those keys back. That is so in a store that was opened in
-   * the middle of a compaction, or was last compacted by Go etcd or an early release, until
-   * `resumeCompaction` is done.
+   * True if the history (the table of all versions, by revision) may hold orphans, which are old
+   * versions of keys that have been deleted. An export of such a store could bring those keys back.
+   * That is so in a store that was opened in the middle of a compaction, or was last compacted by
+   * Go etcd or an early release, until `resumeCompaction` is done.
    */
   get mayHoldOrphans(): boolean {
     return this.#mayHoldOrphans;
@@ -345,7 +353,7 @@ export class MvccStore {
     this.#backend.read((txn) => scan.step(txn, this.#index, this.#compactRevision, isLate));
   }
 
-  /** Pending while an entry is applied in slices; see `Backend.longWrite`. */
+  /** Pending while a large entry is applied over several turns; see `Backend.longWrite`. */
   get longWrite(): Promise<void> | undefined {
     return this.#backend.longWrite;
   }
@@ -354,7 +362,8 @@ export class MvccStore {
   countPrefixes(quotas: readonly PrefixQuota[]): void {
     const isDiskBound = (): boolean => this.ahead.isWorthwhile;
     this.usage = quotas.length > 0 ? new PrefixUsage(quotas, isDiskBound, this.usage) : undefined;
-    // The index has no sizes, so a change is counted from the version that it replaces.
+    // The index has no sizes, so counting a change needs the version that it replaces. That version
+    // is therefore prefetched too.
     if (quotas.length > 0) this.ahead.previousIsWanted();
   }
 
@@ -618,7 +627,7 @@ export class MvccStore {
     const end = await runCompaction(context, job).catch(async (error: unknown) => {
       if (!(error instanceof DamageError) || this.#options.damage === undefined) throw error;
       // Start again with a sweep, as after a restart, which runs once the damage is cleared. The
-      // wait gives a walk of the store time to report that damage first.
+      // wait gives the store's check for damage time to report that damage first.
       await clock?.after(damageRetryMs, this.#stopping.signal).catch(() => {});
       this.#spans = [];
       if (!this.#stopped) await this.#compact({ from: job.to, to: job.to, wantsHash: false });

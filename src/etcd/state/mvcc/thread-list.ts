@@ -39,7 +39,10 @@ type ListReply = {
 
 const memoryOf = (bytes: Uint8Array): ArrayBuffer => bytes.buffer as ArrayBuffer;
 
-/** Reads slices of lists from the store's file. All requests of a slot name the same commit. */
+/**
+ * Runs on a worker thread, and reads parts (slices) of a long Range response from the store's file.
+ * All requests of one task name the same lmdb commit.
+ */
 export const listTask: Task<ListRequest, ListReply> = {
   name: 'list',
   begin: () => {
@@ -78,7 +81,10 @@ type ThreadListParts = {
   readonly threads: Threads;
   readonly pin: PinnedRead;
   readonly bounds: ReadBounds;
-  /** Returns the store's current compacted revision, and not that of the pinned view. */
+  /**
+   * Returns the store's current compacted revision, and not that of the read's pinned view (its
+   * read transaction, which stays open).
+   */
   readonly compactRevision: () => number;
   /** False while other long responses are read or sent. */
   readonly isAlone: () => boolean;
@@ -116,7 +122,7 @@ export class ThreadList {
     return this.#slot?.isReady === true && file !== undefined && revision >= file.compactRevision;
   }
 
-  /** Call it after `takes`. Resolves with undefined if the thread has gone. */
+  /** Call it after `takes` has returned true. Resolves with undefined if the thread has ended. */
   async read(query: ScanQuery): Promise<ScanPart | undefined> {
     const { commit } = this.#file as { commit: FileCommit };
     const keysMax = this.#parts.bounds.keysMax * limits.threads.sliceScale.keys;

@@ -27,8 +27,9 @@ const scratchPlace = new ValueRef({ isOfScan: true });
 /**
  * Measures the keys of a prefix and their versions in steps, in key order.
  *
- * It pins nothing: between steps it keeps only a key and a revision, which mean the same after a
- * compaction, a defragmentation or a snapshot. Each key is measured as it is when its turn comes.
+ * It keeps no read transaction open: between steps it keeps only a key and a revision, which mean
+ * the same after a compaction, a defragmentation or a snapshot. Each key is measured as it is when
+ * its turn comes.
  */
 export class VersionScan {
   isComplete = false;

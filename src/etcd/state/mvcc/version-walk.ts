@@ -10,7 +10,8 @@ export type Version = Revision & { readonly tombstone: boolean };
 
 const scratchHead = new IndexHead();
 /**
- * A walk needs only the headers of the records on its way, so it neither copies nor caches them.
+ * A walk follows the pointers from a key's newest version to older ones. It needs only the headers
+ * of the records on its way, so it neither copies nor caches them.
  */
 const scratchPlace = new ValueRef({ isOfScan: true, isRequired: true });
 

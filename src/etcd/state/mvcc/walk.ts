@@ -2,8 +2,8 @@ import type { Budget, Steps } from '../../../base/steps.ts';
 import type { Entry } from '../../storage/backend/backend.ts';
 
 /**
- * Visits records in slices, and opens the range again for each slice. Returns false if `visit` has
- * ended the walk by returning false.
+ * Visits records in slices, between which the caller may yield to the event loop. It opens the
+ * range again for each slice. Returns false if `visit` has stopped it by returning false.
  */
 export function* walk(
   budget: Budget,

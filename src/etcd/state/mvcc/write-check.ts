@@ -95,7 +95,10 @@ export function checkWrite(
   return check.next && rest();
 }
 
-/** Every write appends to the history. Throws DamageError if its last page or key is damaged. */
+/**
+ * Every write appends to the history, the table of all versions by revision. Throws DamageError if
+ * its last page or key is damaged.
+ */
 export function checkEndOfHistory(backend: Backend, currentRevision: number): void {
   // A history that only lacks records has sound pages, so appending works. The lookup below would
   // fail anyway, because every lookup of an absent key in such a history fails.

@@ -45,7 +45,10 @@ const scratchKey = Buffer.alloc(historyKeyBytes);
  * changes nothing uses no revision. Callers must validate requests first.
  */
 export class MvccWriteTxn {
-  /** Each slice of a long request sets its own transaction, and renews the budget. */
+  /**
+   * A long request is applied in slices, over several turns of the event loop. Each slice sets its
+   * own transaction, and renews the budget.
+   */
   txn: WriteTxn;
   readonly budget = new Budget();
   /** Operation counts for metrics. etcd counts a transaction when there is more than one. */
@@ -265,7 +268,10 @@ export class MvccWriteTxn {
     );
   }
 
-  /** Writes `scratchRecord` up to `end` to the history, and `scratchUpdate` to the index. */
+  /**
+   * Writes `scratchRecord` up to `end` to the history (the table of all versions, by revision), and
+   * `scratchUpdate` to the index.
+   */
   #storeVersion(key: Uint8Array, end: number, wasTombstone: boolean): void {
     writeHistoryKey(scratchKey, scratchUpdate.main, scratchUpdate.sub);
     this.txn.append('history', scratchKey, scratchRecord.upTo(end));

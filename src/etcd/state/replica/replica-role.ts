@@ -7,7 +7,8 @@ import {
 import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 
 /**
- * The key of the replica's record in the bucket `meta`. A snapshot for another member includes the
+ * A replica is a cluster that is a live copy of another cluster, until it is promoted. This is the
+ * key of the replica's record in the bucket `meta`. A snapshot for another member includes the
  * record. Any other export leaves it out, so that a backup of a replica is the backup of an
  * ordinary cluster.
  */
@@ -16,13 +17,15 @@ export const replicaKey = utf8Bytes('etcdTsReplica');
 /** Whether this cluster is a replica, and of what. It changes only through the applier. */
 export class ReplicaRole {
   /**
-   * During a promotion, the replica's followers are held off until this monotonic time. A restart
-   * forgets the hold, and the promotion then tries again.
+   * During a promotion, the changes from the other cluster are held back until this monotonic time.
+   * A restart forgets the hold, and the promotion then tries again.
    */
   heldUntilMs = 0;
   #record: ReplicaRecord | undefined;
   #isActive = false;
-  /** When this process applied the last report, or was first asked for it. */
+  /**
+   * When this process applied the last progress report of the replica, or was first asked for it.
+   */
   #reportedMs: number | undefined;
 
   static load(txn: ReadTxn): ReplicaRole {
@@ -37,7 +40,7 @@ export class ReplicaRole {
     return this.#record;
   }
 
-  /** True from the seed until the promotion. */
+  /** True from the first copy of the other cluster's data until the promotion. */
   get isActive(): boolean {
     return this.#isActive;
   }

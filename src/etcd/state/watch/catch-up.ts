@@ -10,7 +10,8 @@ import { WatcherGroup } from './watcher-group.ts';
 
 export type CatchUpLimits = {
   /**
-   * Changes read from the history at once; a response therefore covers at most so many revisions.
+   * The most changes that are read at once from the history (the store's table of all versions). So
+   * a response covers at most this many revisions.
    */
   readonly changesMax: number;
   /** The target size of one history read; large values reduce the number of changes read. */
@@ -25,12 +26,14 @@ export type CatchUpHost = {
   readonly revision: () => number;
   /** The watcher has seen everything published. */
   readonly synced: (watcher: Watcher) => void;
-  /** The watcher's stream is full, or its next revision is a large one. */
+  /**
+   * Called if the watcher's stream is full, or its next revision is too large to send in one step.
+   */
   readonly stopped: (watcher: Watcher) => void;
   readonly scheduler: Scheduler;
 };
 
-/** The lagging watchers of one connection, in turn order. */
+/** The lagging watchers of one connection, in the order in which they are served. */
 type Line = { readonly job: Job; readonly watchers: Set<Watcher>; isScheduled: boolean };
 
 /**
@@ -42,7 +45,7 @@ type Line = { readonly job: Job; readonly watchers: Set<Watcher>; isScheduled: b
 export class CatchUp {
   readonly #host: CatchUpHost;
   readonly #limits: CatchUpLimits;
-  /** In turn order. */
+  /** The lagging watchers, in the order in which they are served. */
   readonly #behind = new Set<Watcher>();
   readonly #lines = new Map<string, Line>();
   /** The average change size in the last read, used to size the next. */

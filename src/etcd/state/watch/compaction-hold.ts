@@ -4,7 +4,10 @@ import type { Watcher } from './watcher.ts';
 
 type OwedParts = {
   readonly clock: Clock;
-  /** The watchers that have not got all published events, apart from those in large fan-outs. */
+  /**
+   * The watchers that have not got all published events. It leaves out those in a large fan-out,
+   * which is a very large set of watchers of one key or range (large-fan-outs.ts).
+   */
   readonly behind: () => readonly Watcher[];
   /** The oldest revision that a large fan-out has missed. */
   readonly fanOutRevision: () => number;
@@ -16,8 +19,8 @@ const owedMsMax = 30_000;
 
 /**
  * Delays a compaction's deletions until active watchers have received the events. A watcher that
- * was up to date falls behind whenever the member sends it something in slices, so its events are
- * kept while its client keeps reading.
+ * was up to date falls behind whenever the member sends it a large batch over several turns of the
+ * event loop, so its events are kept while its client keeps reading.
  */
 export class CompactionHold {
   readonly #parts: OwedParts;

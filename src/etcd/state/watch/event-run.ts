@@ -11,7 +11,9 @@ export interface Events {
   cuts(bytesMax: number): readonly number[];
 }
 
-/** The events of one response (or its fragments); always whole revisions. */
+/**
+ * The events of one response, or of its fragments. A revision is never split between two responses.
+ */
 class RunPart implements Events {
   readonly firstRevision: number;
   readonly lastRevision: number;
@@ -43,17 +45,21 @@ class RunPart implements Events {
   #join(): Uint8Array {
     if (this.fields.length > 1) return concatBytes(this.fields);
     const [only] = this.fields as readonly [Uint8Array];
-    // A view that waits for a slow client would keep its whole slab alive.
+    // The event is a view of a larger shared buffer. While it waits for a slow client, it would
+    // keep that whole buffer alive, so it is copied.
     return only.length < only.buffer.byteLength ? only.slice() : only;
   }
 }
 
-/** A revision with more bytes of events is encoded in slices: see `LargeRevisions`. */
+/**
+ * A revision with more bytes of events than this is "large". It is encoded over several turns of
+ * the event loop: see `LargeRevisions`.
+ */
 const REVISION_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * The sequence of events that a watcher gets in one batch. Watchers with the same events share a
- * run, so their response is encoded only once:
+ * A run is the sequence of events that a watcher gets from one batch of applied entries. Watchers
+ * with the same events share a run, so their response is encoded only once:
  *
  *   event 1 alone ──with 2──▶ 1, 2 ──with 3──▶ 1, 2, 3
  *

@@ -4,9 +4,14 @@ import type { Watcher } from './watcher.ts';
 
 type FanOutsParts = {
   readonly scheduler: Scheduler;
-  /** The watchers that one slice passes on. */
+  /**
+   * The number of watchers that are handed to catch-up in one turn of the event loop (one slice).
+   */
   readonly sliceSize: number;
-  /** True during a long entry. Catch-up could then do nothing but hand the watchers back. */
+  /**
+   * True while a large entry is applied over several turns. Catch-up, which sends missed events
+   * from the store, could then do nothing but hand the watchers back.
+   */
   readonly isPaused: () => boolean;
   /** Takes a watcher that has got every event before `revision`. */
   readonly behind: (watcher: Watcher, revision: number) => void;
@@ -28,7 +33,10 @@ type FanOut = {
 export class LargeFanOuts {
   readonly #parts: FanOutsParts;
   readonly #job = unrefusableJob('the catch-up of watchers');
-  /** Oldest first. They are few, because each began with more than two slices. */
+  /**
+   * Oldest first. There are few of them, because each began with more watchers than two slices
+   * take.
+   */
   readonly #fanOuts: FanOut[] = [];
   #isScheduled = false;
 

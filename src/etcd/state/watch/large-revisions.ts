@@ -31,16 +31,21 @@ type LargeHost = {
   readonly admit: (watcher: Watcher) => void;
 };
 
-/** The watchers that wait for one revision. They leave `watchers` as they are served. */
+/**
+ * A round serves the watchers that wait for one revision. They leave `watchers` as they are served.
+ */
 type Round = {
   readonly main: number;
   readonly watchers: Set<Watcher>;
   readonly job: Job;
-  /** The retries for streams that were full. They need no pinned view of the store. */
+  /**
+   * The retries for streams that were full. They need no pinned view of the store (a read
+   * transaction that stays open).
+   */
   readonly offers: Promise<void>[];
 };
 
-/** Watchers that get the same events, and so share one buffer. */
+/** An audience is a group of watchers that get the same events, and so share one buffer. */
 class Audience implements Events {
   readonly watchers: Watcher[] = [];
   readonly fragments: Fragments;
@@ -75,10 +80,10 @@ const batchBytesMax = 16 * 1024 * 1024;
 const offers = { triesMax: 100, apartMs: 10 };
 
 /**
- * Sends revisions that are too large for one slice. A first pass over the history measures the
- * events for each group of watchers. When the memory account has room for the events, a second pass
- * encodes them. A watcher that has to wait, for memory or for its client, leaves the round and
- * joins a later round.
+ * Sends revisions that have too many events to encode in one slice (a few milliseconds of work). A
+ * first pass over the revision's records measures the events for each group of watchers. When there
+ * is enough memory for the events, a second pass encodes them. A watcher that has to wait, for
+ * memory or for its client, leaves the round and joins a later round.
  */
 export class LargeRevisions {
   readonly #host: LargeHost;

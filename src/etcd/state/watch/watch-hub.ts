@@ -35,8 +35,8 @@ export type WatchHubOptions = {
 /**
  * All watchers of this member. The apply pipeline publishes every change exactly once, in revision
  * order; a watcher that has seen all published changes gets new ones directly, the others read the
- * store's history. So each watcher sees each event once, in order, without a gap, and nothing is
- * buffered for a slow client.
+ * store's history (its table of all versions, by revision). So each watcher sees each event once,
+ * in order, without a gap, and nothing is buffered for a slow client.
  */
 export class WatchHub {
   #store: WatchStore;
@@ -150,7 +150,8 @@ export class WatchHub {
   }
 
   /**
-   * Notes which watchers are affected by this part of a long entry's changes. Nothing is sent yet.
+   * A long entry is applied over several turns of the event loop. This notes which watchers are
+   * affected by one part of its changes. Nothing is sent yet.
    */
   prepare(changes: readonly WatchedChange[]): void {
     this.#prepared ??= new Set();
@@ -181,8 +182,8 @@ export class WatchHub {
   }
 
   /**
-   * Follows a store that was restored from a snapshot, or bumped. Watchers resume from their
-   * positions.
+   * Switches to a store that was restored from a snapshot, or whose revision has jumped ahead.
+   * Watchers resume from their positions.
    */
   restored(store: WatchStore): void {
     const publishedBefore = this.#revision;
@@ -249,8 +250,8 @@ export class WatchHub {
   }
 
   withhold(watcher: Watcher): void {
-    // A large fan-out tracks the position of its watchers, and updates their `nextRevision` only
-    // when it passes them on.
+    // A large fan-out (a very large set of watchers of one key or range) tracks the position of its
+    // watchers, and updates their `nextRevision` only when it passes them on.
     if (this.#fanOuts.has(watcher)) this.#fanOuts.passOn(Number.POSITIVE_INFINITY);
     if (!watcher.isBehind)
       watcher.nextRevision = Math.max(watcher.nextRevision, this.#revision + 1);
@@ -294,7 +295,8 @@ export class WatchHub {
   }
 
   /**
-   * Hands the watcher to catch-up, which runs in slices, for the batch that begins at `revision`.
+   * Hands the watcher to `CatchUp`, which sends events from the store over several turns of the
+   * event loop, for the batch that begins at `revision`.
    */
   #postpone(watcher: Watcher, revision: number): void {
     watcher.gathered = undefined;

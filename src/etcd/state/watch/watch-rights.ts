@@ -4,12 +4,12 @@ import type { Watcher } from './watcher.ts';
 /**
  * When a permission moves to another role, it is missing between two requests. So a watcher waits
  * this long for its permission before it is canceled. It gets no events meanwhile. Sending them
- * afterwards is safe, because a user who has the permission may read the history anyway.
+ * afterwards is safe, because a user who has the permission may read old revisions anyway.
  */
 const WITHHELD_MS = 3_000;
 const CHECK_MS = 500;
 
-/** What the rights need of the hub; see watch-hub.ts. */
+/** What `WatchRights` needs of `WatchHub`. */
 interface RightsHub {
   readonly nowMs: number;
   every(ms: number, run: () => void): () => void;

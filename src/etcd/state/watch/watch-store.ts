@@ -21,12 +21,15 @@ export interface WatchStore {
   readonly currentRevision: number;
   /** −1 before the first compaction. */
   readonly compactRevision: number;
-  /** The history can be read from here on. It follows `compactRevision` after `eventsSent`. */
+  /**
+   * The oldest revision whose changes can still be read. After a compaction it stays behind
+   * `compactRevision` until the active watchers have got their events.
+   */
   readonly keptRevision: number;
   eventsSent?: ((revision: number, signal: AbortSignal) => Promise<void>) | undefined;
   /**
-   * True while the history cannot be read. `WatchHub.restored` later brings a store that can be
-   * read.
+   * True while the store's keys are still being loaded from a snapshot, and cannot be read.
+   * `WatchHub.restored` later brings a store that can be read.
    */
   readonly isLoading?: boolean;
   /**

@@ -30,11 +30,13 @@ export interface WatchSink {
   isCutOff?(): boolean;
   /** The keys that the stream's user may read now. */
   readable?(): KeyRanges;
-  /** The error after which the client logs in and resumes on a new stream, if it can. */
+  /**
+   * Returns an error after which the client logs in and resumes on a new stream, if the client can.
+   */
   reopen?(): Error | undefined;
 }
 
-/** What a stream needs of the hub; see watch-hub.ts. */
+/** What a stream needs of `WatchHub`, which holds all watchers of the member. */
 interface StreamHub {
   readonly revision: number;
   readonly memory: MemoryAccount;
@@ -74,7 +76,7 @@ const NO_WATCH_ID = -1n;
 /**
  * One client stream and its watchers. Events are written only while the sink accepts them, so a
  * stalled client costs at most one response beyond the sink's buffer. Its watchers catch up from
- * history once it reads again.
+ * the store once it reads again.
  */
 export class WatchStream {
   readonly #hub: StreamHub;
@@ -269,8 +271,9 @@ export class WatchStream {
 
   /**
    * Sends a watcher's events in whole revisions. Returns the first revision that did not fit, or
-   * undefined if all were sent. If the stream is not full afterwards, the returned revision is a
-   * large one. The run has all events up to `endRevision`, which defaults to its last one.
+   * undefined if all were sent. If the stream is not full afterwards, the returned revision was too
+   * large to encode at once. The run has all events up to `endRevision`, which defaults to its last
+   * one.
    */
   sendEvents(watcher: Watcher, run: EventRun, endRevision: number | undefined): number | undefined {
     const parts = run.parts(watcher.options.prevKv, this.#limits.responseBytesSoftMax);
@@ -317,7 +320,10 @@ export class WatchStream {
     return true;
   }
 
-  /** A damaged previous value ends the stream, and not the entry whose events are being sent. */
+  /**
+   * A damaged previous value ends only this stream. The error must not reach the code that applies
+   * the entry whose events are being sent.
+   */
   #partOf<Part>(parts: { at(position: number): Part }, position: number): Part | undefined {
     try {
       return parts.at(position);

@@ -23,11 +23,13 @@ export type WatcherOptions = {
  *       └──(it has seen everything published)── catching-up ◀─┘
  *
  * - synced: it has got every event up to the hub's revision; new ones go to it directly. The
- *   exception is a watcher in a large fan-out (large-fan-outs.ts).
- * - catching-up: it reads events from `nextRevision` on out of the store's history.
+ *   exception is a watcher in a very large set with the same keys (large-fan-outs.ts).
+ * - catching-up: it reads the events from `nextRevision` on from the store's history, the table
+ *   of all versions by revision.
  * - waiting: as catching-up, but its stream cannot take more; it costs nothing meanwhile.
- * - prepared: as synced, but the long entry that is being applied may have events for it.
- * - at-large: `nextRevision` is too large for one slice, and is being encoded for it.
+ * - prepared: as synced, but a log entry is being applied over several turns of the event loop,
+ *   and may have events for it.
+ * - at-large: `nextRevision` has too many events to encode at once, and is being encoded in steps.
  * - withheld: its user may not read its keys; `nextRevision` keeps its place (watch-rights.ts).
  */
 export type WatcherState =
@@ -58,7 +60,7 @@ interface WatcherStream {
 const sharedIdFields = Array.from<Uint8Array | undefined>({ length: 1_024 });
 
 function idFieldOf(id: bigint): Uint8Array {
-  // Copied, because a long-lived view would keep the encoder's whole slab alive.
+  // Copied, because a long-lived view would keep the encoder's whole shared buffer alive.
   const encode = (): Uint8Array => encodeWatchResponse({ watchId: id }).slice();
   if (id < 0n || id >= sharedIdFields.length) return encode();
   return (sharedIdFields[Number(id)] ??= encode());
@@ -100,7 +102,8 @@ export class Watcher {
     this.target = target;
     this.startRevision = startRevision;
     this.nextRevision = nextRevision;
-    // The argument is the whole request, with its keys' buffers.
+    // The options are copied, because the argument is the whole request and would keep its buffers
+    // alive.
     this.options = { prevKv, noPut, noDelete, progressNotify, fragment };
   }
 
