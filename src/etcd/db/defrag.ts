@@ -10,7 +10,7 @@ import { type DbCommand, operand } from './command.ts';
 import { locateData } from './database.ts';
 import { loadedStatePath, lockMember } from './stopped-member.ts';
 
-/** docs/adr/0012-defragmentation.md describes the steps, and what a kill leaves at each. */
+/** docs/adr/0012-defragmentation.md describes the steps, and what a kill during each one leaves. */
 export const defragCommand: DbCommand = {
   name: 'defrag',
   operands: 'DIR',

@@ -54,7 +54,7 @@ function readText(path: string): Promise<string> {
 export type RootPassword = {
   readonly password: string;
   readonly clusterId: bigint;
-  /** The bump of the keys' revision. */
+  /** The amount by which the restore raises the keys' revision. */
   readonly bump: number;
 };
 

@@ -111,7 +111,10 @@ export async function lockMember(dataDir: string, disk: Disk): Promise<DiskLock>
   }
 }
 
-/** Whether the file matches its checkpoint. If not, it must be rolled back before it is read. */
+/**
+ * Whether the lmdb file matches its checkpoint, the last state that is known to be on disk. If not,
+ * the file must be rolled back to the checkpoint before it is read.
+ */
 async function isReadable(disk: Disk, path: string): Promise<boolean> {
   const checkpoint = await readCheckpoint(disk, join(path, checkpointName));
   if (!(await disk.exists(join(path, dataName)))) return false;
@@ -143,7 +146,8 @@ async function inCopy<T>(
       await copyFile(join(path, name), join(copy, name), constants.COPYFILE_FICLONE);
     }
     const backend = await openStore({ dir: copy, disk, log }).catch((error: unknown) => {
-      // The message must name the original, which has the fault. The copy will be gone.
+      // The error was raised in the temporary copy, which will be gone. So the message must name
+      // the original, which has the same fault.
       if (error instanceof Error) error.message = error.message.replaceAll(copy, path);
       throw error;
     });

@@ -13,7 +13,9 @@ import type { Findings } from './damage/findings.ts';
 import { LmdbFile } from './damage/lmdb-file.ts';
 import { loadedStatePath, lockMember, refuseOutline } from './stopped-member.ts';
 
-/** A data directory, or just its state folder, that no member is using. */
+/**
+ * A data directory that no member is using, or just its state folder (the one with the lmdb file).
+ */
 export type StoreDir = {
   /** The path as the user gave it. */
   readonly path: string;
@@ -24,7 +26,10 @@ export type StoreDir = {
   release(): Promise<void>;
 };
 
-/** Which meta pages to read; `auto` picks those that the next start would use. */
+/**
+ * Which lmdb meta pages to read: those in the file, or those saved by the last checkpoint (the last
+ * state known to be on disk). `auto` picks those that the next start would use.
+ */
 export const metaChoices = ['auto', 'file', 'checkpoint'] as const;
 export const metaFlag = textFlag(
   'meta',

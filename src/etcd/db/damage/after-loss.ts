@@ -1,4 +1,7 @@
-/** Finishes a salvaged store that has lost versions of keys, or the end of its log. */
+/**
+ * Finishes a salvaged store (a copy of what was readable in a damaged store) that has lost versions
+ * of keys, or the end of its log.
+ */
 import { revisionBump } from '../../../base/revision-bump.ts';
 import { plural } from '../../../base/text/plural.ts';
 import type { Flag } from '../../../command-line/flag-values.ts';
@@ -30,9 +33,9 @@ export const replayFlag: Flag = {
 };
 
 /**
- * Applies the rest of the log and then bumps the revision, as a quorum recovery does. The bump is
- * needed because clients have seen the lost versions, and only a compaction makes them list again.
- * Returns the revision before the bump.
+ * Applies the rest of the log and then bumps the revision (makes it jump ahead), as a quorum
+ * recovery does. The bump is needed because clients have seen the lost versions, and only a
+ * compaction makes them list again. Returns the revision before the bump.
  *
  * The log is applied first, because its transactions compare revisions from before the bump. All of
  * the log is applied, since this member must be the only member from now on.

@@ -1,5 +1,6 @@
 /**
- * Says which keys a salvage has changed, by comparing the damaged store's index with the new one.
+ * A salvage copies what is readable of a damaged store into a new store. This file says which keys
+ * differ afterwards, by comparing the damaged store's index with the new one.
  */
 import { emptyBytes } from '../../../base/bytes.ts';
 import { IndexHead } from '../../state/mvcc/index-record.ts';
@@ -10,7 +11,7 @@ import { printable } from './findings.ts';
 export type ChangedKeys = {
   /** One sentence for each key. */
   readonly lines: readonly string[];
-  /** Also counts the keys beyond `lines`. */
+  /** The number of changed keys, including those that `lines` has no room for. */
   readonly count: number;
   /** The newest revision in the damaged index. */
   readonly lastRevision: number;
@@ -28,7 +29,10 @@ export type DamagedIndex = {
   readonly hasChecksums: boolean;
   /** The number of records that the tables `index` and `index_long` should have. */
   readonly entries: number;
-  /** Later revisions belong to a partial commit, and the log has them. */
+  /**
+   * The last revision that was committed completely. Later revisions belong to a commit that is
+   * only partly in the file, and the log has them.
+   */
   readonly wholeRevision: number;
 };
 
@@ -49,7 +53,10 @@ export function changedKeys(old: DamagedIndex, rebuilt: ReadTxn): ChangedKeys {
   return { lines, count, lastRevision, isComplete: compared === old.entries };
 }
 
-/** A store without checksums may have any bytes here. */
+/**
+ * Returns false if the index record cannot be parsed. In a store without checksums, a record may
+ * hold any bytes.
+ */
 function isRead(head: IndexHead, record: Uint8Array): boolean {
   try {
     head.read(record);

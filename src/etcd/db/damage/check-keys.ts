@@ -28,7 +28,7 @@ export type KeyStats = {
   readonly lastRevision: number;
 };
 
-/** A parsed history record. */
+/** A parsed record of the history, the table that holds every version of every key by revision. */
 type HistoryRecord = {
   readonly tombstone: boolean;
   readonly fields: KeyValueFields;
@@ -223,7 +223,8 @@ class KeysCheck {
   }
 
   /**
-   * True for a version that outlived its key's tombstone, whether or not the key was created again.
+   * True for an orphan: a version that is still stored after a compaction has removed its key's
+   * tombstone. It does not matter whether the key was created again.
    */
   #isOrphan(at: Revision, newest: Uint8Array | undefined): boolean {
     if (!this.#mayHoldOrphans || at.main > this.#compactRevision) return false;

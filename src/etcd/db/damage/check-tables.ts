@@ -45,9 +45,9 @@ export function checkLayout(reads: LmdbReads, findings: Findings, hasChecksums: 
 }
 
 /**
- * Cross-checks the contents of all tables, in a file or in memory. A state counts as damage only if
- * neither etcd nor its tools can produce it. A conversion, a restore or a peer may bring any state
- * that they can produce.
+ * Cross-checks the contents of all tables, in a file or in memory. Contents count as damage only if
+ * neither etcd nor its tools can produce them, because a directory taken over from Go etcd, a
+ * restore or a peer's snapshot may bring in anything that etcd can produce.
  */
 export function checkTables(reads: ReadTxn, findings: Findings, progress: Progress): TableStats {
   const compactRevision = checkMarks(reads, findings);
@@ -58,7 +58,8 @@ export function checkTables(reads: ReadTxn, findings: Findings, progress: Progre
   checkEach(reads, 'alarm', findings, (key) => void decodeAlarmMember(key));
   const { index, term } = checkApplied(reads, findings);
   // Before 3.5.16, etcd also removed a deletion at the compacted revision, even if it was the
-  // newest record. The history may therefore end below the compacted revision.
+  // newest record. The history (the table of all versions of keys) may therefore end below the
+  // compacted revision.
   const lastRevision = Math.max(keys.lastRevision, compactRevision);
   const applied = { appliedIndex: index, appliedTerm: term };
   return { ...keys, lastRevision, compactRevision, ...applied, members };

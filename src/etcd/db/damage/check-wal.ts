@@ -15,7 +15,7 @@ export type WalStats = {
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly commit: number;
-  /** The index of the newest valid snapshot marker. */
+  /** The index of the newest valid snapshot marker (a snapshot record in the WAL). */
   readonly markerIndex: number;
   readonly memberId: string;
 };

@@ -35,7 +35,7 @@ export type CheckReport = {
   readonly structure: StructureStats | undefined;
   readonly tables: TableStats | undefined;
   readonly wal: WalStats | undefined;
-  /** The previous state, if the newest is damaged. Shows whether `revert-meta` would help. */
+  /** lmdb's previous commit, if its newest is damaged. Shows whether `revert-meta` would help. */
   readonly previous: { readonly transaction: number; readonly isWhole: boolean } | undefined;
 };
 

@@ -29,7 +29,7 @@ export class LmdbFile {
   /** The readable meta records, newest first. */
   readonly metas: readonly Meta[];
   readonly metaProblems: readonly string[];
-  /** Whether the records have checksums, according to the checkpoint. */
+  /** Whether the records have checksums, according to the store's checkpoint file. */
   readonly hasChecksums: boolean;
   readonly #fd: number;
   readonly #metaPages: Buffer;

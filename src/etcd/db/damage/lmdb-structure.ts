@@ -8,7 +8,8 @@ import type { LmdbFile } from './lmdb-file.ts';
 export type StructureStats = PageCounts & { readonly entries: number };
 
 /**
- * Checks one state of an lmdb file with the walk that a member uses, and also counts lost pages.
+ * Checks the pages of one commit of an lmdb file with `TreeWalk`, as a running member does. It also
+ * counts the pages that are neither used nor free.
  */
 export function checkStructure(
   file: LmdbFile,
@@ -36,7 +37,7 @@ function walk(file: LmdbFile, meta: Meta, findings: Findings, progress: Progress
     progress.advance(pages);
     left -= pages;
   }
-  // The free pages need no reading.
+  // Free pages are not read, so they count as done at once.
   progress.advance(left);
   return trees;
 }

@@ -52,7 +52,10 @@ export type SalvagePlan = {
   /** Tables to leave empty. */
   readonly cleared: readonly Bucket[];
   readonly cut: SkippedElements | undefined;
-  /** Whether to rewrite the history and rebuild the derived tables. */
+  /**
+   * Whether to rewrite the history (the table of all versions of keys), and rebuild from it the
+   * derived tables, such as the index.
+   */
   readonly rebuilds: boolean;
 };
 
@@ -71,7 +74,10 @@ export type SalvageOptions = {
   readonly progress: Progress;
 };
 
-/** Copies every readable entry of a state into an empty backend, and makes it durable. */
+/**
+ * Salvages a damaged store: copies every readable entry of one lmdb commit into an empty backend,
+ * and makes it durable.
+ */
 export async function salvage(
   file: LmdbFile,
   meta: Meta,
@@ -85,8 +91,8 @@ export async function salvage(
 }
 
 /**
- * Refuses a store with orphaned versions, because an index that is rebuilt from the history would
- * take them for live keys.
+ * Refuses a store with orphaned versions (old versions of deleted keys that a compaction has
+ * missed), because an index that is rebuilt from the history would take them for live keys.
  */
 function refuseOrphans(file: LmdbFile, meta: Meta): void {
   const findings = new Findings();
@@ -242,7 +248,8 @@ class Salvage {
           this.#options.progress.advance(1);
           if (!this.#isKey(table, key) || !this.#isIntact(table, key, value)) continue;
           copied += 1;
-          // The backend has written the format itself.
+          // The new backend has already written its format record to `local`, so that table cannot
+          // be filled by appending.
           if (table === 'local') txn.put(table, key, value);
           else txn.append(table, key, value);
         }
@@ -251,7 +258,10 @@ class Salvage {
     this.#lost(table, this.#reads.root(table)?.entries ?? 0, copied);
   }
 
-  /** A page can be reused only after a checkpoint, so the copy makes checkpoints as it grows. */
+  /**
+   * lmdb can reuse a freed page only after a checkpoint (a sync of the store), so the copy makes
+   * checkpoints as it grows.
+   */
   async #nextStep(): Promise<void> {
     if (this.#backend.growthSinceCheckpointBytes() > limits.checkpointGrowthBytesMax) {
       await this.#backend.checkpoint();

@@ -53,7 +53,10 @@ const skipFlag: Flag = {
   about: 'leave out what cannot be read, instead of refusing',
 };
 
-/** `keptRevision` is set if writes are lost: it is the last revision before the bump. */
+/**
+ * If writes are lost, the revision is raised (bumped) so that clients list again. `keptRevision` is
+ * then the last revision before that bump.
+ */
 type Outcome = SalvageResult & { readonly keptRevision?: number };
 
 const rebuilding: SalvagePlan = { cleared: [], cut: undefined, rebuilds: true };
@@ -235,7 +238,10 @@ function isEmpty(record: Readonly<Record<string, number>>): boolean {
   return Object.keys(record).length === 0;
 }
 
-/** Copies everything but the state, lets `write` create the state, and checks the result. */
+/**
+ * Copies the data directory except for the state (the store's folder), lets `write` create the
+ * state in the copy, and checks the result.
+ */
 async function operate(
   call: DbCall,
   choice: 'auto' | 'file' | 'checkpoint',
@@ -286,7 +292,7 @@ async function putInPlace({ member }: StoreDir, output: string): Promise<void> {
   await syncFolder(staging);
   if (member !== undefined) await nodeDisk.rename(staging, join(output, 'member'));
   else {
-    // Rename the checkpoint last: without it the directory is not a valid store.
+    // The checkpoint file is moved last, because without it the directory is not a valid store.
     const names = (await readdir(staging)).filter((name) => name !== checkpointName);
     for (const name of [...names, checkpointName]) {
       await nodeDisk.rename(join(staging, name), join(output, name));
@@ -297,7 +303,10 @@ async function putInPlace({ member }: StoreDir, output: string): Promise<void> {
   await nodeDisk.syncDir(dirname(output));
 }
 
-/** If only one meta record is readable, it counts as the previous one. */
+/**
+ * lmdb's two meta pages describe its last two commits. If only one is readable, it counts as the
+ * previous commit.
+ */
 function previousOf(file: LmdbFile): Meta | undefined {
   return file.metas.length === 1 ? file.metas[0] : file.metas[1];
 }

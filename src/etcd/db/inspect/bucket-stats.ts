@@ -54,7 +54,8 @@ export type HashKvStats = {
  * has progressed. If no key is live, all records count.
  */
 export function hashKvOfBuckets(source: BboltSource, wanted: number): HashKvStats {
-  // Without a compaction every record counts, so no first pass is needed.
+  // Without a compaction every record counts, so the newest record of each key need not be found
+  // first.
   const isCompacted = compactRevisionOf(source) >= 0;
   return (isCompacted ? hashAndCount(source, wanted) : hashPass(source, wanted)).figures;
 }
@@ -91,7 +92,7 @@ function hashPass(source: BboltSource, wanted: number, newest?: NewestRecords) {
     if (wanted > 0 && main > wanted) break;
     const isLive = newest === undefined || (!tombstone && newest.isNewest(record.key, record));
     isAnyLive ||= isLive;
-    // A revision bump leaves a record with an empty key, which a member does not count.
+    // `restore --bump-revision` leaves a record with an empty key, which a member does not count.
     if (isLive && record.key.length > 0) keys += 1;
     if (main === compactRevision && tombstone) continue;
     if (main > compactRevision || isLive) feed.record(main, sub, tombstone, value);

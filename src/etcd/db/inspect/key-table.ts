@@ -3,8 +3,9 @@ import { equalBytes } from '../../../base/bytes.ts';
 import type { Revision } from '../../state/mvcc/revision.ts';
 
 /*
- * Maps every key in a history to its newest revision so far, outside the JavaScript heap:
- * about 40 bytes and the key itself each, where a map of strings would take five times that.
+ * Maps every key that was read from etcd's bucket `key` to its newest revision so far, outside the
+ * JavaScript heap: about 40 bytes and the key itself each, where a map of strings would take five
+ * times that.
  *
  *   chunks   the keys' bytes one after the other
  *   fields   of each key: hash | chunk | start | length | main high | main low | sub | deleted

@@ -4,15 +4,16 @@ import { KeyFilter } from '../../storage/backend/bulk-load/key-filter.ts';
 import { KeyTable } from './key-table.ts';
 
 /**
- * The number of keys in the first filter. It is no power of two, so that all bits of a hash decide
- * its place. Each further filter is twice as large.
+ * Keys are tracked in Bloom filters, and this is the number of keys in the first filter. It is not
+ * a power of two, so that all bits of a hash decide its place. Each further filter is twice as
+ * large.
  */
 const firstFilterKeys = 2 * 65_537;
 
 /**
- * Finds each key's newest record in a history. Most keys of a large store have only one record. So
- * a key goes into a table only if a filter says that it may have occurred before. The other keys
- * take a few bytes each.
+ * Finds each key's newest record in etcd's bucket `key`. Most keys of a large store have only one
+ * record. So a key goes into a table only if a filter says that it may have occurred before. The
+ * other keys take a few bytes each.
  */
 export class NewestRecords {
   readonly #repeated = new KeyTable();

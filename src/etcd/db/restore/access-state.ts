@@ -18,7 +18,7 @@ import {
 import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 import type { BboltFile } from '../../storage/snap/bbolt-reader.ts';
 
-/** Within one history, this identifies the users and roles. */
+/** Identifies one state of the users and roles, as long as the cluster has not been restored. */
 export type AccessVersion = { readonly authRevision: number; readonly isEnabled: boolean };
 
 export type AccessUser = {
@@ -95,8 +95,8 @@ export function withLoginsOf(before: AccessState, state: AccessState): AccessSta
 const noLogin = { password: emptyBytes, options: { noPassword: false } };
 
 /**
- * Replaces the store's users and roles, if `state` is given. The auth revision grows by the same
- * bump as the keys' revision, so that the JSON web tokens of the former cluster become stale.
+ * Replaces the store's users and roles, if `state` is given. The auth revision grows by `bump`, as
+ * the keys' revision does, so that the JSON web tokens of the former cluster become stale.
  */
 export function restoreAccess(txn: WriteTxn, state: AccessState | undefined, bump: number): void {
   if (state !== undefined) {

@@ -12,7 +12,10 @@ import type { WriteTxn } from '../../storage/backend/backend.ts';
 import { attachedLeases, leaseIdBytes } from '../../storage/backend/lease-keys.ts';
 import { DbRefusal } from '../../storage/data-dir/refusal.ts';
 
-/** Moves the end of the restored history to before or after the end of the snapshot. */
+/**
+ * Restores the keys to a revision before or after the snapshot's last one, with the help of changes
+ * that a continuous backup has recorded. "History" here means a sequence of revisions.
+ */
 export type LaterHistory = {
   readonly toRevision: number;
   /** The snapshot has everything up to here, and perhaps more. */
@@ -21,8 +24,8 @@ export type LaterHistory = {
   readonly compactRevision: number;
   /**
    * All changes in order, starting at a revision that the snapshot also has. The overlap proves
-   * that both share one history. Empty when the snapshot is only being truncated. It can be
-   * read more than once.
+   * that the changes continue this snapshot, and not another cluster's data. Empty when the
+   * snapshot is only being truncated. It can be read more than once.
    */
   readonly changes: Iterable<HistoryChange>;
   /** The first revision in `changes`; Infinity if it is empty. */
@@ -165,7 +168,10 @@ function missingRevisions(first: number, last: number): DbRefusal {
   return new DbRefusal(`the changes of ${which} are missing`);
 }
 
-/** The TTL for a lease that had ended before a snapshot or the stream could record its TTL. */
+/**
+ * The TTL for a lease that had ended before a snapshot or the continuous backup could record its
+ * TTL.
+ */
 const unknownTtlSeconds = 60;
 
 /** Recreates every missing lease that has keys; otherwise those would never expire. */

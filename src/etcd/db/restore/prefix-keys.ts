@@ -19,7 +19,7 @@ export type PrefixKeys = {
   has(entry: Entry): boolean;
 };
 
-/** Reads the whole history once, and holds the names of the prefix's keys in memory. */
+/** Reads all of etcd's bucket `key` once, and holds the names of the prefix's keys in memory. */
 export function findPrefixKeys(
   file: Pick<BboltFile, 'entries'>,
   history: LaterHistory | undefined,
@@ -28,7 +28,7 @@ export function findPrefixKeys(
   const [itself, below, beside] = [new KeyTable(), new KeyTable(), new KeyTable()];
   const tables = { itself, below, beside };
   const tableOf = (key: Uint8Array): KeyTable | undefined => {
-    // The record of an earlier bump has no key.
+    // An earlier restore with `--bump-revision` has left a record without a key.
     const place = key.length === 0 ? undefined : placeUnder(prefix, key);
     return place && tables[place];
   };

@@ -81,7 +81,9 @@ export type RestoreRequest = {
 export type Restored = Identity & { readonly revision: number };
 type Reporting = { readonly log: Log; readonly progress: Progress };
 
-/** What a restore from a backup destination knows in addition to the snapshot file. */
+/**
+ * What `etcd-ts backup restore` knows from the stored backups, in addition to the snapshot file.
+ */
 export type FromBackup = {
   readonly historyId: string;
   /** The restored data reaches at least this revision, even if compaction left no record of it. */
@@ -97,7 +99,10 @@ export type FromBackup = {
   readonly moved?: { readonly keys: PrefixKeys; readonly fromClusterId: string };
 };
 
-/** Makes the new cluster a replica. */
+/**
+ * Makes the new cluster a replica (a live copy of another cluster). The restored data is its first
+ * copy, the seed.
+ */
 export type Seed = {
   readonly record: ReplicaRecordInit;
   readonly quotaBytes: number;
@@ -266,7 +271,7 @@ const seededShareMax = 0.9;
 
 /**
  * The snapshot's buckets without the old members. If the request asks for it, the keys also get a
- * revision bump or later history, or are limited to a prefix.
+ * higher revision (a bump) or later changes from a continuous backup, or are limited to a prefix.
  */
 export class RestoredBuckets implements BucketImport {
   readonly #file: BboltFile;

@@ -17,7 +17,8 @@ import type { ValueRef } from './value-ref.ts';
  *   graves      deleted keys that `index` still has, so that live keys can be counted
  *   lease_keys  lease id, key → nothing
  *   local       facts about this file that are not replicated (format version)
- *   checksums   those of all buckets but history, index and graves, whose records hold their own
+ *   checksums   the checksums of the records in all buckets but history, index and graves, whose
+ *               records hold their own
  */
 export const buckets = [
   'meta',
@@ -43,7 +44,7 @@ export type Bucket = (typeof buckets)[number];
 /** Buckets that can be rebuilt from the history. */
 export const derivedBuckets: readonly Bucket[] = ['index', 'index_long', 'graves', 'lease_keys'];
 
-/** The longest key that every implementation must take; lmdb's own limit is 1978. */
+/** The longest key that every implementation must take; this is lmdb's own limit. */
 export const backendKeyBytesMax = 1978;
 
 export type Entry = readonly [key: Uint8Array, value: Uint8Array];
@@ -51,7 +52,9 @@ export type Entry = readonly [key: Uint8Array, value: Uint8Array];
 export type RangeOptions = {
   readonly reverse?: boolean;
   readonly limit?: number;
-  /** Skips this many entries. Only the stores below the pending writes support it. */
+  /**
+   * Skips this many entries. A backend that keeps pending writes in memory does not support this.
+   */
   readonly offset?: number;
   /** If set, the values may be empty, which saves reading the pages of large values. */
   readonly keysOnly?: boolean;
@@ -129,7 +132,7 @@ export function neighbourOf(
 export type OpenCursor = (bucket: Bucket, options?: CursorOptions) => Cursor;
 
 export type CursorOptions = {
-  /** The first key. Only the stores below the checksums support it. */
+  /** The first key. A backend that verifies checksums does not support this. */
   readonly from?: Uint8Array;
   /**
    * Skips the checksums. It is for a pass that only measures, and whose result a later, verified
@@ -144,7 +147,9 @@ export type CursorOptions = {
  */
 export type FileAccess = 'read' | 'mapped';
 
-/** Cursors over whole buckets, valid while `pin` is open. Call it directly after `pin()`. */
+/**
+ * Cursors over whole buckets, valid while the `PinnedRead` is open. Call it directly after `pin()`.
+ */
 export async function cursorsOf(pin: ReadTxn, access?: FileAccess): Promise<OpenCursor> {
   if (pin.cursors !== undefined) return await pin.cursors(access);
   return (bucket, options) =>
@@ -154,7 +159,8 @@ export async function cursorsOf(pin: ReadTxn, access?: FileAccess): Promise<Open
 export interface WriteTxn extends ReadTxn {
   /**
    * Copies the key and value. Keys are 1 to `backendKeyBytesMax` bytes. A caller that has read the
-   * record saves the commit a lookup by passing its `termOf` as `replaced`, or 0 if there was none.
+   * record saves the commit a lookup by passing the old record's `termOf` (record-checksum.ts) as
+   * `replaced`, or 0 if there was no record.
    */
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array, replaced?: number): void;
   /** Like `put` for a key greater than every key in the bucket, which is cheaper. */
@@ -227,7 +233,9 @@ export interface Backend {
   load(bucket: Bucket, keys: readonly Uint8Array[]): Promise<void>;
   /** Like `load`, for the first committed entries of a range. */
   loadRange(bucket: Bucket, range: RangeToLoad): Promise<LoadedRange>;
-  /** The places where a walk or a commit has found the tree of this table damaged. */
+  /**
+   * The key ranges (holes) in which a check or a commit has found the tree of this table damaged.
+   */
   holesOf?(bucket: Bucket): readonly { readonly isOnlyIncomplete?: boolean }[];
   /** Must not be used while a `write` callback runs. */
   pin(): PinnedRead;
@@ -257,7 +265,10 @@ export interface Backend {
   checkpoint(urgency?: Urgency): Promise<void>;
   /** Bytes of the file. */
   sizeBytes(): number;
-  /** Bytes of the file that are neither free pages nor slack. Costs a walk over the free list. */
+  /**
+   * Bytes of the file that are neither free pages nor slack (see `measureSlack`). Finding them
+   * reads lmdb's whole free list.
+   */
   sizeInUseBytes(): number;
   /**
    * Estimates the slack, the room in half-empty pages that a defragmentation would give back. Call
@@ -285,7 +296,7 @@ export type ChangeRef = {
   readonly bucket: Bucket;
   /** The key was greater than every key of the bucket. */
   readonly isAppend: boolean;
-  /** As for `put`. */
+  /** See the argument `replaced` of `put`. */
   readonly replaced?: number | undefined;
   readonly key: Buffer;
   readonly keyStart: number;

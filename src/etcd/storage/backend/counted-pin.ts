@@ -1,7 +1,10 @@
 import type { FileAccess, FileCommit, OpenCursor, PinnedRead } from './backend.ts';
 import { countPartially, cursorsOf } from './backend.ts';
 
-/** A handle on a pin. Its owner counts the handles, and closes the pin itself. */
+/**
+ * A handle on a pin, which is a read transaction that stays open. The pin's owner counts the
+ * handles, and closes the pin itself.
+ */
 export class CountedPin implements PinnedRead {
   readonly #pin: PinnedRead;
   readonly #onClose: () => void;

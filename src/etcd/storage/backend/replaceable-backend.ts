@@ -43,7 +43,10 @@ export interface FileBackend extends Backend {
 }
 
 export type WalkOptions = {
-  /** Limits the walk to these tables. To check the sums, the list must include `checksums`. */
+  /**
+   * A walk checks the store's pages and records for damage. This limits it to these tables. To
+   * check the sums, the list must include `checksums`.
+   */
   readonly only?: readonly Bucket[] | undefined;
   /** Is awaited between steps, and may throw. It must throw once the store is closing. */
   readonly pause: () => Promise<void>;
@@ -61,7 +64,10 @@ export type ReplaceableOptions = {
   readonly listener?: DamageListener;
 };
 
-/** A backend and its folder. A replaced backend stays open while it has pins. */
+/**
+ * A backend and its folder. A replaced backend stays open while it has pins, which are read
+ * transactions that stay open.
+ */
 type Opened = {
   readonly backend: FileBackend;
   readonly dir: string;
@@ -75,7 +81,9 @@ type Opened = {
  */
 type Slack = { readonly bytes: number; readonly share: number };
 
-/** A copy gives up once other writes have left only this much of `defragmentSpareBytes`. */
+/**
+ * A copy gives up once other writes have left only this fraction of `defragmentSpareBytes` free.
+ */
 const spareShareMin = 3 / 4;
 
 const replaced = 'the store was replaced or closed during the walk';
@@ -123,7 +131,10 @@ export class ReplaceableBackend implements Backend {
     return this.#live.fence?.holesOf(bucket) ?? [];
   }
 
-  /** From now on, reads and writes in the hole fail. Undefined removes all holes. */
+  /**
+   * A hole is a damaged range of keys. From now on, reads and writes in it fail. Undefined removes
+   * all holes.
+   */
   fence(hole: Hole | undefined): void {
     if (hole === undefined) this.#live.fence = undefined;
     else (this.#live.fence ??= new Fence(this.#options.listener ?? noListener)).add(hole);
@@ -231,7 +242,8 @@ export class ReplaceableBackend implements Backend {
   async checkpoint(urgency?: Urgency): Promise<void> {
     while (this.#swapping !== undefined) await this.#swapping;
     if (this.#failure !== undefined) throw this.#failure;
-    // A defragmentation waits for every checkpoint, and its journal grows meanwhile.
+    // A defragmentation waits for every checkpoint. Its journal, the list of keys written since the
+    // copy began, grows meanwhile.
     const running = this.#live.backend.checkpoint(this.#journal ? 'awaited' : urgency);
     this.#checkpoints.add(running);
     try {
@@ -441,7 +453,8 @@ export class ReplaceableBackend implements Backend {
         bytes: limits.defragmentBytesPerTurn + 2 * recorded.bytes,
       };
       await Promise.all([this.#live.backend, copy].map((store) => journal.prefetch(store, room)));
-      // The journal has keys of a long write whose values cannot be read yet.
+      // While a long write (one transaction over many turns of the event loop) is open, the journal
+      // has keys whose values cannot be read yet.
       while (this.longWrite !== undefined) await this.longWrite;
       this.#assertGoingOn();
       if (journal.isFull) {

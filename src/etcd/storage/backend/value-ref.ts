@@ -10,7 +10,9 @@ export class ValueRef {
   end = 0;
   /** A scan reads each value once, and must not push the values of single reads out of a cache. */
   readonly isOfScan: boolean;
-  /** Another record refers to those that are read here, so a miss means damage. */
+  /**
+   * Set if another record refers to the records that are read here, so that a miss means damage.
+   */
   readonly isRequired: boolean;
   #isOwned = false;
 

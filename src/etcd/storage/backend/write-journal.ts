@@ -27,7 +27,9 @@ const markOf = new Map(buckets.map((bucket, at) => [bucket, String.fromCharCode(
  */
 export class WriteJournal {
   readonly #bytesMax: number;
-  /** A bucket's mark, then the key, a character per byte. */
+  /**
+   * Each string is one character for the bucket, followed by the key with one character per byte.
+   */
   readonly #keys = new Set<string>();
   readonly #appendedFrom = new Map<Bucket, Uint8Array>();
   #bytes = 0;

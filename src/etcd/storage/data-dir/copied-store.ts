@@ -7,8 +7,8 @@ const fileName = 'compared-state';
 
 /**
  * Tells whether the store is a copy. It is a copy if it came from a leader's snapshot, a restore or
- * a conversion, and no comparison has found all voters equal since then. A copy shares any damage
- * of its source.
+ * the conversion of Go etcd's data, and no comparison has found all voters equal since then. A copy
+ * shares any damage of its source.
  *
  * A state's folder is named after the log index that the state was made from, which is 0 if the
  * member has applied every entry itself. The file `compared-state` holds the index of the state

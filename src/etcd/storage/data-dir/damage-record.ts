@@ -1,4 +1,7 @@
-/** What the walks of this member's store have left for the next start. */
+/**
+ * What the checks of this member's store have left for the next start. Such a check reads all pages
+ * and records, and is called a walk.
+ */
 import { join } from 'node:path';
 import { base64, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import type { Hole } from '../backend/checksums/damage.ts';
@@ -8,8 +11,8 @@ import type { DataDir } from './data-dir.ts';
 export type DamageRecord = {
   readonly finding: string | undefined;
   /**
-   * The places where a commit has changed a damaged page of the index. No walk can detect that
-   * afterwards.
+   * The key ranges (holes) in which a commit has changed a damaged page of the index. No walk can
+   * detect that afterwards.
    */
   readonly indexHoles: readonly Hole[];
   /** How many processes in a row have died before their first walk had finished. */

@@ -112,7 +112,8 @@ export class DataDir {
 
   async #states(disk: Disk): Promise<readonly string[]> {
     const names = (await disk.list(this.state)).filter((name) => stateName.test(name));
-    // The suffix of an outline sorts before that of any whole state of the same index.
+    // An outline is a snapshot's state without its keys. Its suffix sorts before that of any
+    // complete state of the same index.
     const age = (name: string): string => (name.length === 16 ? `${name}-` : name);
     return names.toSorted((a, b) => (age(a) < age(b) ? -1 : 1));
   }

@@ -43,8 +43,8 @@ export async function isPlaceholderDatabase(disk: Disk, path: string): Promise<b
 }
 
 /**
- * A placeholder is removed only once the barrier is durable, so a crash leaves at least one of
- * them.
+ * The folder `.touch` is the barrier. A placeholder is removed only once the barrier is durable, so
+ * a crash leaves at least one of them.
  */
 export async function keepEtcdOut(disk: Disk, dir: DataDir): Promise<void> {
   const barrier = join(dir.snap, barrierName);

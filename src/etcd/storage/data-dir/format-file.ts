@@ -1,7 +1,8 @@
 /**
- * A release whose data an earlier one cannot open writes its format to `member/format` before it
- * changes anything else. Only a replica's format 4 has that file. The operator relies on this check
- * where it cannot know whether a newer image has run (docs/guides/upgrades.md).
+ * If earlier releases cannot open the data that a release writes, that release writes its format
+ * number to `member/format` before it changes anything else. So far only a replica (a live copy of
+ * another cluster) has that file, with format 4. The operator relies on this check where it cannot
+ * know whether a newer image has run (docs/guides/upgrades.md).
  */
 import { join } from 'node:path';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
@@ -10,7 +11,7 @@ import { type Disk, readWholeFile, replaceFile } from '../file-system/disk.ts';
 
 const fileName = 'format';
 
-/** `folder` is `member`, or what will become it. */
+/** `folder` is the folder `member`, or the folder that will be renamed to it. */
 export async function markAsReplica(disk: Disk, folder: string): Promise<void> {
   await replaceFile(disk, folder, fileName, utf8Bytes(`${dataFormat}\n`));
 }

@@ -1,7 +1,7 @@
 /**
  * Records how a member's data was created. A cluster that is restored, forced or started empty
- * keeps its ids and may use its revisions again. Only this record tells a backup that another
- * history has begun.
+ * keeps its ids and may use its revisions again. Only this record tells a backup that a new
+ * "history" has begun, that is, a sequence of revisions that does not continue the earlier one.
  */
 import { join } from 'node:path';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
@@ -25,7 +25,7 @@ export const noOrigin: Origin = {
   bumpedRevision: 0,
 };
 
-/** `folder` is `member`, or what will become it. */
+/** `folder` is the folder `member`, or the folder that will be renamed to it. */
 export async function writeOrigin(disk: Disk, folder: string, origin: Origin): Promise<void> {
   await replaceFile(disk, folder, fileName, utf8Bytes(`${JSON.stringify(origin)}\n`));
 }
@@ -72,8 +72,8 @@ function drawId(random: Random): string {
 }
 
 /**
- * Returns the origin after a forced promotion or a raised revision. Backups must see a new history
- * then, as they do after a forced new cluster.
+ * Returns the origin after an entry has made the revision jump ahead, as a replica's forced
+ * promotion does. Backups must see a new history then, as they do after a forced new cluster.
  */
 export function bumpedOrigin(
   before: Origin,
@@ -87,7 +87,7 @@ export function bumpedOrigin(
 
 /**
  * Records that a recovery has begun. `openOrigin` draws the id once it is done, so an attempt that
- * follows a crash finds this record, and keeps the source that the backups know.
+ * follows a crash finds this record, and still names the earlier origin, which the backups know.
  */
 export async function beginForcedOrigin(
   disk: Disk,

@@ -1,4 +1,7 @@
-/** The errors by which `etcd-ts db` and a conversion refuse to work on a stopped member's files. */
+/**
+ * The errors by which `etcd-ts db` refuses to work on a stopped member's files. The conversion of
+ * Go etcd's data at a start uses them too.
+ */
 
 /** etcdutl's exit codes, and one of ours: `check` found damage. */
 export const ExitCode = { failed: 1, damaged: 2, badFormat: 4, badArguments: 128 } as const;

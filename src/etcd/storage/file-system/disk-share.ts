@@ -17,9 +17,10 @@ const quietMs = 500;
 const turnMsMax = 250;
 
 /**
- * Shares a member's disk between its log and its other writes, such as a checkpoint's. Clients wait
- * for the log, and a disk serves requests in the order of their arrival. So on a slow disk, other
- * work writes in small portions, each portion right after a write of the log:
+ * Shares a member's disk between its log and its other writes, such as those of a checkpoint (a
+ * sync of the store). Clients wait for the log, and a disk serves requests in the order of their
+ * arrival. So on a slow disk, other work writes in small portions, each portion right after a write
+ * of the log:
  *
  *   log     ██    ██    ██    ██
  *   other     ▒▒    ▒▒    ▒▒    ▒▒
@@ -83,7 +84,7 @@ export class DiskShare {
   }
 
   /**
-   * Waits only if a WAL write is running on a slow disk. Work that somebody waits for calls this
+   * Waits only if a WAL write is running on a slow disk. Work that a caller waits for calls this
    * instead of `nextTurn`, and so also uses the idle time between WAL writes.
    */
   async gap(): Promise<void> {

@@ -9,7 +9,9 @@ import type { DiskShare } from './disk-share.ts';
  * it immediately. Creating, renaming or removing a name is durable only after `syncDir`.
  */
 export interface Disk {
-  /** Only a running member's disk has a share. Large writes use it to let WAL writes go first. */
+  /**
+   * Only a running member's disk has a `DiskShare`. Large writes use it to let WAL writes go first.
+   */
   readonly share?: DiskShare;
   /** Names in a folder, sorted. A folder that does not exist is an error. */
   list(dir: string): Promise<readonly string[]>;

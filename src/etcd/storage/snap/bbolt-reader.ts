@@ -61,7 +61,9 @@ export class BboltFile {
     for (const cursor = this.#cursor(bucket, this.#reads); cursor.next(); ) yield cursor.views();
   }
 
-  /** The same entries without a view for each, all through one buffer. */
+  /**
+   * Yields the same entries as `entries`, as offsets into one buffer instead of a view for each.
+   */
   placed(bucket: string): PlacedCursor {
     return this.#cursor(bucket, new ChunkedReads(this.#source, this.sizeBytes, 'reused'));
   }
@@ -282,7 +284,7 @@ class LeafCursor implements PlacedCursor {
   }
 }
 
-/** Without the argument checks of Buffer's method. */
+/** Reads a little-endian number without the argument checks of Buffer's method. */
 function uint32LeAt(bytes: Uint8Array, at: number): number {
   const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
   return (low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24)) >>> 0;

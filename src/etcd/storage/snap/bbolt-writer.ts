@@ -18,15 +18,16 @@ import {
 
 /**
  * The contents of a bbolt file, with ascending keys per bucket. They are read twice, to plan and to
- * stream, and must not change in between: use one pinned transaction.
+ * stream, and must not change in between: use one read transaction for both.
  */
 export type BboltSource = {
   readonly buckets: readonly {
     readonly name: string;
     entries(): Iterable<readonly [Uint8Array, Uint8Array]>;
     /**
-     * The same entries, faster; preferred where it exists. With `sizesOnly`, an entry may be too
-     * large by its `spareBytes`, and a key of even length one byte too short.
+     * Yields the same entries as `entries`, but faster, and is preferred where it exists. With
+     * `sizesOnly`, an entry may be too large by its `spareBytes`, and a key of even length one byte
+     * too short.
      */
     cursor?(sizesOnly?: boolean): Cursor;
   }[];
@@ -284,7 +285,8 @@ class TreePacker {
       let to = from;
       let bytes = PAGE_HEADER_BYTES;
       while (to < children.length) {
-        // Rounded up to an even length, which plan and stream agree on.
+        // Rounded up to an even length. The plan may see a key one byte too short (see
+        // `sizesOnly`), and must arrive at the same pages as the stream.
         const more = ELEMENT_BYTES + ((children.keyBytes(to) + 1) & ~1);
         const isAlone = to === children.length - 1;
         if (to - from >= 2 && bytes + more > PAGE_BYTES && !isAlone) break;

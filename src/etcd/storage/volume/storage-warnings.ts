@@ -81,8 +81,9 @@ function hasFastCommitProblem(facts: StorageFacts): boolean {
 }
 
 /**
- * Fast commits came with 5.10. Two faults let fdatasync return before the file's size was durable;
- * both are repaired in 5.10.94, 5.15.27 and 5.17 (bbolt's issue 562), not in the series between.
+ * Fast commits came with 5.10. Two faults let fdatasync return before the file's size was durable.
+ * Both are repaired in Linux 5.10.94, 5.15.27 and 5.17 (bbolt's issue 562), but not in the kernel
+ * series between those.
  */
 function hasFastCommitBugs(kernel: string): boolean {
   const [, majorText, minorText, patchText = '0'] = /^(\d+)\.(\d+)(?:\.(\d+))?/.exec(kernel) ?? [];

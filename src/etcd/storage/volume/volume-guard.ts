@@ -21,7 +21,9 @@ const reservesMin = 1.5;
 const look = { bytesPerMs: 0.5 * mib, msMin: 25, msMax: 1_000 };
 /** A proposal is written to the WAL, and to pages of the store that it may fill only by half. */
 const bytesPerProposedByte = 3;
-/** If the store is less than this share of the volume's used space, other files have filled it. */
+/**
+ * If the store is less than this fraction of the volume's used space, other files have filled it.
+ */
 const causeShareMin = 1 / 8;
 /**
  * An automatic defragmentation must free at least this much, and the next one waits for `restMs`.
@@ -82,7 +84,10 @@ export class VolumeGuard {
   #isInReserve = false;
   #fullVolumeBytes = 0;
   #proposedBytesMax = Number.POSITIVE_INFINITY;
-  /** The file may keep this size inside the reserve, so that free pages can be used again. */
+  /**
+   * The store's file may keep this size although the free space is below the reserve, so that the
+   * file's free pages can be used again.
+   */
   #toleratedBytes: number | undefined;
   #last: { readonly fileBytes: number; readonly revision: number } | undefined;
   #isShort = false;

@@ -16,9 +16,9 @@ export type TailInspection = {
 const STEP_BYTES = 512 * 1024;
 
 /**
- * Distinguishes a torn write from records that the disk lost. Both leave a hole followed by
- * records, because the sectors of one write reach the disk in any order. But a crash affects only
- * the write in progress, which was never acknowledged.
+ * Distinguishes a torn write from records that the disk lost. Both leave a hole (missing bytes)
+ * followed by records, because the sectors of one write reach the disk in any order. But a crash
+ * affects only the write in progress, which was never acknowledged.
  */
 export async function inspectTail(
   file: DiskFile,

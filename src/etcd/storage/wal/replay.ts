@@ -8,7 +8,7 @@ import { entryOfRecord, RecordType, stateOfRecord } from './record.ts';
 import type { Segment } from './segment.ts';
 import { type Chunk, SegmentReader } from './segment-reader.ts';
 
-/** The WAL is inconsistent. This is never repaired silently: the operator must know. */
+/** The WAL is inconsistent. This is never repaired silently: an administrator must know. */
 export class WalCorruptError extends Error implements HasExitReason {
   override readonly name = 'WalCorruptError';
   readonly exitReason = 'DamagedData';

@@ -26,7 +26,10 @@ export type WalOptions = {
   readonly largeWriteBytes?: number;
   /** Segments kept even when no longer needed; etcd's `--max-wals`. 0 keeps all. */
   readonly segmentsKept?: number;
-  /** If false, the disk skips syncs: the WAL writes no marks and tolerates holes when opened. */
+  /**
+   * If false, the disk skips syncs. The WAL then writes no synced marks (synced-mark.ts), and
+   * tolerates lost records when it is opened.
+   */
   readonly isSynced?: boolean;
   readonly clock?: Clock;
   readonly metrics?: WalMetrics;
@@ -93,7 +96,7 @@ export class Wal {
   /**
    * Whether writes get synced marks (synced-mark.ts). If a file has marks and a segment's exact
    * size, a start assumes that it was filled with zeros. So a file that the start could not fill
-   * must get no marks.
+   * with zeros must get no marks.
    */
   #marksSyncs: boolean;
   /**
@@ -412,7 +415,8 @@ export class Wal {
     const encoder = this.#encoder;
     let mustSync = false;
     for (const append of batch) {
-      // The mark tells a later reader that a hole before this offset is not a torn write.
+      // The mark tells a later reader that bytes missing before this offset were lost by the disk,
+      // and are not a torn write.
       if (append.mustSync && this.#marksSyncs && !isNothing(append)) {
         encoder.markSynced(this.#syncedOffset, this.#offset);
       }

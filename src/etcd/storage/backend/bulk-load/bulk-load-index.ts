@@ -5,9 +5,10 @@ import { type NumberedKeys, sortByKey } from '../key-sort.ts';
 import type { ValueRef } from '../value-ref.ts';
 
 /*
- * The index of a bulk load. It spends most of its time on cache misses and page faults. So, unlike
- * `PendingWrites`, it keeps each entry in one piece, and a slot holds enough of the hash to rule
- * out most other keys without reading their entries.
+ * The key index that is kept in memory while a new store is filled (`BulkLoad`). It spends most of
+ * its time on cache misses and page faults. So, unlike `PendingWrites`, it keeps each entry in one
+ * piece, and a slot holds enough of the hash to rule out most other keys without reading their
+ * entries.
  *
  *   entry   hash u32 | key length u16 | value length u16 | room for the value u16 | key | value
  *   slot    seven bits of the hash | the entry's id, which is its offset in units of eight bytes

@@ -15,9 +15,9 @@ const stepEntries = 4_096;
 const heldBuckets = buckets.filter((bucket) => bucket !== 'history' && bucket !== 'checksums');
 
 /**
- * Fills a new, closed store for a restore or a leader's snapshot. `history` goes straight to
- * the file. `index` and the other buckets stay in memory, so the caller must watch `heldBytes` and
- * `spill` them. A crash leaves a useless store.
+ * Fills a new, closed store for a restore or a leader's snapshot. The table `history` (all versions
+ * of keys, by revision) goes straight to the file. `index` and the other buckets stay in memory, so
+ * the caller must watch `heldBytes` and `spill` them. A crash leaves a useless store.
  */
 export class BulkLoad implements PointTxn {
   readonly history: NewTree;

@@ -21,8 +21,9 @@ import { leafFillOf, NewPages, TreeBuilder } from './tree-builder.ts';
 const writeBytesMin = 4 * 1024 * 1024;
 
 /**
- * Gives an empty, closed store its trees by writing their pages directly: each page once, in file
- * order, while the next ones are being laid out. A crash before `finish` leaves a useless store.
+ * Gives an empty lmdb file that is not open its B-trees by writing their pages directly: each page
+ * once, in file order, while the next ones are being laid out. A crash before `finish` leaves a
+ * useless store.
  */
 export class NewStore {
   readonly #disk: Disk;

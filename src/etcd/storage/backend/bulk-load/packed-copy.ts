@@ -21,13 +21,16 @@ type CopyOptions = {
   readonly keepsChecksums: boolean;
 };
 
-/** A step without a prefetch. Its values may be large, and its pages on the disk. */
+/**
+ * The size of a step whose pages were not prefetched. It is small, because its values may be large
+ * and its pages may have to come from the disk.
+ */
 const blindStep: LoadedRange = { entries: 16, bytes: 0, next: undefined };
 
 /**
- * Copies a pinned commit into `target`, one step in each turn of the event loop. The pages of a
- * step are prefetched during the previous step. The copy follows only the trees, so a damaged free
- * list cannot affect it.
+ * Copies a commit, which an open read transaction must protect, into `target`, one step in each
+ * turn of the event loop. The pages of a step are prefetched during the previous step. The copy
+ * follows only the trees, so a damaged free list cannot affect it.
  *
  * If the store has checksums, its records are verified and copied as they are. Otherwise the
  * records get their checksums on the way.
@@ -43,7 +46,8 @@ export async function copyPacked(
   const sealed = keepsChecksums && !hasChecksums ? new SealedTrees(target) : undefined;
   for (const bucket of buckets) {
     const root = tables.rootOf(bucket);
-    // After a rollback to an earlier release, `checksums` has outdated records.
+    // The table `checksums` is not copied if the copy makes its own. After a rollback to an earlier
+    // release, that table has outdated records.
     if (root.page === undefined || (sealed !== undefined && bucket === 'checksums')) continue;
     const prefetch = prefetchOf(bucket);
     // A prefetch fails at a damaged page, which the cursor then describes.

@@ -37,7 +37,7 @@ export class SealedTrees {
 
   /**
    * The tree's `add` writes the checksum into the space that a record has reserved for it. Only a
-   * history record may be passed with a separate `head`.
+   * record of the table `history` may be passed with a separate `head`.
    */
   newTree(bucket: Bucket): NewTree {
     const tree = this.#store.newTree(bucket);

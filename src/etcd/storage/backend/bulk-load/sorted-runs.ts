@@ -33,7 +33,7 @@ export type AddEntry = (
 ) => void;
 
 type Run = { readonly root: TreeRoot; readonly filter: KeyFilter };
-/** `age` is 0 for the newest run. */
+/** A run is a sorted batch of entries on disk. `age` is 0 for the newest run. */
 type Source = { readonly cursor: FileCursor; readonly age: number };
 
 /** In a run, each value is prefixed with this byte, so that an empty value can mean a deletion. */

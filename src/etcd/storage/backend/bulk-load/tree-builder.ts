@@ -18,8 +18,8 @@ import {
 import { pageBytes } from '../lmdb/prepare-file.ts';
 
 /**
- * History records never change, so their leaves are filled completely. Other tables keep some room,
- * because their records grow and would split every full leaf.
+ * The records of the table `history` never change, so its leaves are filled completely. Other
+ * tables keep some room, because their records grow and would split every full leaf.
  */
 export function leafFillOf(bucket: Bucket): number {
   return bucket === 'history' ? 1 : 7 / 8;
@@ -141,7 +141,7 @@ export class TreeBuilder {
   readonly #levels: Level[] = [];
   readonly #counts = { branchPages: 0, leafPages: 0, overflowPages: 0, entries: 0 };
 
-  /** `fill` is the share of each leaf to use, above one half. */
+  /** `fill` is the fraction of each leaf to use, above one half. */
   constructor(pages: NewPages, fill: number) {
     this.#pages = pages;
     this.#leafBytesMax = Math.floor(bodyBytes * fill);

@@ -20,7 +20,7 @@ import { CheckedTxn } from './checked-txn.ts';
 import { type DamageListener, FailedCheck, type IndexPlaces, noListener } from './damage.ts';
 import { SealingTxn, sealParts } from './sealer.ts';
 
-/** A store as the layer of checksums sees it: lmdb's file, or the simulation's tables. */
+/** The store below the checksums: lmdb's file, or the tables of a simulation. */
 export type Store = CommittingBackend & FileBackend & { indexPlaces(): IndexPlaces };
 
 /** A store from an earlier release is returned unchanged. It gets checksums when it is copied. */
@@ -30,8 +30,8 @@ export function withChecksums(store: Store, listener = noListener): Store {
 
 /**
  * Adds a checksum to each record that is committed, and verifies each one that is read. It lies
- * below the pending writes and the cache, so a record is verified once on its way from the disk.
- * A record, its checksum and the sums are always in the same transaction.
+ * below the pending writes and the cache, so a record is verified once on its way from the disk. A
+ * record, its checksum and its table's sum of checksums are always written in the same transaction.
  */
 class CheckedBackend implements Store {
   readonly hasChecksums = true;
@@ -78,8 +78,8 @@ class CheckedBackend implements Store {
   }
 
   /**
-   * Appending fails if damage has made the history's last key larger. So after a failure that key
-   * is checked, to report the damage as the cause.
+   * Appending fails if damage has made the last key of the table `history` larger. So after a
+   * failure that key is checked, to report the damage as the cause.
    */
   commit(parts: Iterable<Changes>, isWhole?: boolean): Promise<void> {
     const sealed = sealParts(
@@ -101,7 +101,7 @@ class CheckedBackend implements Store {
 
   /**
    * A copy fails when it meets damage. It cannot confirm the damage by a second read, so it asks
-   * for a walk.
+   * for a walk, which checks the whole store.
    */
   async copyTo(dir: string, afterStep?: () => Promise<void>): Promise<void> {
     await this.#below.copyTo(dir, afterStep).catch((error: unknown) => {

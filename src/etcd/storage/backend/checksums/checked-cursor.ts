@@ -17,8 +17,9 @@ import {
 import { sumText } from './tally.ts';
 
 /**
- * Passes over a whole table, for a snapshot or a hash. It verifies each record, and at the end that
- * none was missing. A cursor cannot read a second time, so it leaves the finding to a walk.
+ * Reads a whole table, for a snapshot or a hash. It verifies each record, and at the end that none
+ * was missing. Damage counts only if a second read confirms it, and a cursor cannot read again. So
+ * it leaves the report to a walk, which checks the whole store.
  */
 export class CheckedCursor implements Cursor {
   readonly #open: OpenCursor;
@@ -26,7 +27,7 @@ export class CheckedCursor implements Cursor {
   readonly #listener: DamageListener;
   readonly #scratchValue = new ScratchBuffer();
   readonly #cursor: Cursor;
-  /** For a table whose checksums are in `checksums`. */
+  /** A cursor over the table `checksums`, if the records' checksums are kept there. */
   readonly #sides: Cursor | undefined;
   #sum = 0;
 

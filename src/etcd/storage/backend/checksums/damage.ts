@@ -1,4 +1,7 @@
-/** The store's readers and its walk report damage to this listener. */
+/**
+ * The store's readers and its walk report damage to this listener. A walk is a check of all pages
+ * and records of the store.
+ */
 import { DamageError } from '../../../../proto/errors.ts';
 import { escapedName } from '../../../telemetry/calls/names.ts';
 import type { Bucket } from '../backend.ts';
@@ -6,8 +9,8 @@ import type { Bucket } from '../backend.ts';
 export interface DamageListener {
   /**
    * Two reads have failed the same check. `finding` is one sentence, and contains no stored value.
-   * A commit also passes a hole, which must be fenced off before the next read, and must stay
-   * fenced off.
+   * A commit also passes a `Hole`. From the next read on, and for good, every access to that range
+   * of keys must fail.
    */
   found(finding: string, hole?: Hole): void;
   /** A read has failed in a way that proves nothing, and a walk should look for the cause. */
@@ -24,8 +27,8 @@ export const noListener: DamageListener = {
 };
 
 /**
- * A range of keys for which a damaged tree may give wrong answers, although each record matches its
- * checksum.
+ * A hole is a range of keys for which a damaged tree may give wrong answers, although each record
+ * matches its checksum.
  */
 export type Hole = {
   readonly bucket: Bucket;
@@ -102,7 +105,7 @@ export function keyName(key: Uint8Array): string {
   return `the key "${escapedName(key)}"`;
 }
 
-/** A history key begins with its revision. A damaged one may have any length. */
+/** A key of the table `history` begins with its revision. A damaged key may have any length. */
 function revisionName(key: Uint8Array): string {
   return `revision ${BigInt(`0x0${Buffer.from(key.subarray(0, 8)).toString('hex')}`)}`;
 }

@@ -19,12 +19,12 @@ import { type DamageListener, damageError, type Hole } from './damage.ts';
 import { isInline, sideEnd, sideKey } from './record-checksum.ts';
 
 /**
- * With more holes than this, the whole table counts as one hole, which keeps each read's check
- * short.
+ * A hole is a range of keys for which a damaged tree may give wrong answers. With more holes than
+ * this, the whole table counts as one hole, which keeps each read's check short.
  */
 const holesMax = 64;
 
-/** The holes that a walk has found in one store. */
+/** The holes of one store, as found by a walk (a check of all of its pages and records). */
 export class Fence {
   readonly #listener: DamageListener;
   readonly #holes = new Map<Bucket, Hole[]>();
@@ -96,8 +96,8 @@ export class FencedTxn implements WriteTxn, PinnedRead {
     to: Uint8Array | undefined,
     options?: RangeOptions,
   ): Iterable<Entry> {
-    // Entries that were applied on top of an outdated index have left wrong events in the history,
-    // with valid checksums.
+    // Entries that were applied on top of an outdated index have left wrong events in the table
+    // `history`, with valid checksums.
     const mayBeWrong = bucket === 'history' && this.#fence.holesOf('index').length > 0;
     // A backward read is allowed, because only a start makes one, and only to learn the last
     // revision.

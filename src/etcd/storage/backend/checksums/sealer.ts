@@ -28,7 +28,10 @@ type SetSide = (key: Uint8Array, value: Uint8Array | undefined) => void;
 /** Points `place` at the record that a change replaces; false if there is none. */
 type FindOld = (bucket: InlineBucket, key: Uint8Array, place: ValueRef) => boolean;
 
-/** Gives the changes of one transaction their checksums, and keeps the tables' sums. */
+/**
+ * Gives the changes of one transaction their checksums, and updates each table's sum of checksums.
+ * A sum reveals a record that has vanished or is outdated.
+ */
 class Sealer {
   readonly #findOld: FindOld;
   readonly #setSide: SetSide;
@@ -110,7 +113,8 @@ export function* sealParts(
  * The searches that lmdb makes during a commit verify no checksums. A damaged key could make a
  * search insert a sound record where no read finds it. It could also insert the record between a
  * lost key and the damaged record that shows the loss. The entries have been applied already, so
- * the commit goes ahead, but the page is first reported as a hole.
+ * the commit goes ahead, but the page is first reported as a hole, a range of keys that may no
+ * longer be read.
  */
 function placeChecker(indexPlaces: () => IndexPlaces, listener: DamageListener) {
   let places: IndexPlaces | undefined;

@@ -23,8 +23,9 @@ export function sumText(bucket: Bucket): string {
 }
 
 /**
- * The hole for a table whose sum is wrong, which is the whole table. Tables without a sum need no
- * hole, because each read of them detects their damage.
+ * Returns the hole (the range of keys that may no longer be read) for a table whose sum of
+ * checksums is wrong. It is the whole table. Tables without a sum need no hole, because each read
+ * of them detects their damage.
  */
 export function holeOfTable(bucket: Bucket): Hole | undefined {
   if (!isInline(bucket)) return undefined;
@@ -32,8 +33,9 @@ export function holeOfTable(bucket: Bucket): Hole | undefined {
 }
 
 /**
- * Verifies the records of one commit in any order, in constant memory. The walk, `db check` and the
- * copy of a defragmentation pass it every record, including those of the table `checksums`.
+ * Verifies the records of one commit in any order, in constant memory. A member's check of its
+ * store, `db check` and the copy of a defragmentation pass it every record, including those of the
+ * table `checksums`.
  */
 export class Tally {
   /**
@@ -73,7 +75,10 @@ export class Tally {
     this.#spoiled.add(bucket);
   }
 
-  /** Those of `among` whose sums are wrong. Call it when all of their records have been added. */
+  /**
+   * Returns the tables of `among` whose sums are wrong. Call it when all of their records have been
+   * added.
+   */
   mismatches(among: readonly Bucket[] = buckets): Bucket[] {
     if (this.#spoiled.has('checksums')) return [];
     const strays = this.#sums.subarray(buckets.length).some((sum) => sum !== 0);

@@ -76,7 +76,7 @@ export class FileTables {
     for (const table = new FileCursor(this, tables); table.next(); ) {
       const root = Buffer.alloc(rootBytes);
       table.copyValue(root, 0, 0, rootBytes);
-      // The binding ends a table's name with a zero byte.
+      // The npm package `lmdb` ends a table's name with a zero byte.
       this.#roots.set(utf8Text(table.key.subarray(0, -1)), readRoot(root, 0));
     }
   }
@@ -129,7 +129,7 @@ export class FileCursor implements Cursor {
   readonly #path: readonly Level[];
   /**
    * The pages that were read ahead, from `#aheadStart` up to `#aheadEnd`. They cannot go stale,
-   * because the pages of a pinned commit never change.
+   * because a commit's pages never change while a read transaction holds it.
    */
   readonly #ahead = Buffer.allocUnsafe(aheadPagesMax * pageBytes);
   #aheadStart = 0;

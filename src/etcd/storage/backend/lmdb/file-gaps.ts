@@ -16,8 +16,8 @@ const scratch = Buffer.alloc(32 * pageBytes);
  * Fills the gaps that lmdb leaves when a transaction allocates a page at the end of the file and
  * frees it again. Ext4 allocates a block on its first write. If that write fails, the page cache
  * remembers the allocation but the disk does not, so a later process's write there syncs without
- * error and reads back as zeros. Every page within a checkpoint must therefore have been written
- * once before lmdb reuses it.
+ * error and reads back as zeros. Every page of a checkpoint (a state that is known to be on disk)
+ * must therefore have been written once before lmdb reuses it.
  */
 export class FileGaps {
   readonly #fd: number;

@@ -1,7 +1,7 @@
 /**
- * Reads lmdb's file through lmdb's own mapping, without the binding. read(2) costs three times as
- * much, and moves the pages into a container's working set, where member/mapped-pages.ts cannot
- * reach them.
+ * Reads lmdb's file through lmdb's own mapping, without the npm package `lmdb`. read(2) costs three
+ * times as much, and moves the pages into a container's working set, where member/mapped-pages.ts
+ * cannot reach them.
  */
 import { readlinkSync } from 'node:fs';
 import { assert } from '../../../../base/assert.ts';

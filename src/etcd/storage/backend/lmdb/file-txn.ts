@@ -22,8 +22,8 @@ import {
 import { pageBytes } from './prepare-file.ts';
 
 /**
- * A cached page that has passed its checks. It matches the file while the pin of its `reader` is
- * open.
+ * A cached page that has passed its checks. It matches the file while the pin (the open read
+ * transaction) of its `reader` is open.
  */
 type Kept = { readonly page: HistoryPage; number: number; reader: FileTxn | undefined };
 
@@ -39,9 +39,9 @@ const scratchPlace = new ValueRef();
 let scratchFound = Buffer.alloc(0);
 
 /**
- * Reads what a Range request needs from one commit of lmdb's file. It does not use the binding, so
- * it works on any thread. The instances on a thread share one page cache. So once a pin has closed,
- * the caller must close that pin's instance before it reads any commit made since.
+ * Reads what a Range request needs from one commit of lmdb's file. It does not use the npm package
+ * `lmdb`, so it works on any thread. The instances on a thread share one page cache. So once a pin
+ * has closed, the caller must close that pin's instance before it reads any commit made since.
  */
 export class FileTxn implements PinnedRead {
   readonly #fd: number;
@@ -69,8 +69,8 @@ export class FileTxn implements PinnedRead {
   }
 
   /**
-   * Begins a slice of a read. If a slow disk makes the slice take too long, its budget is set to
-   * zero, which ends the slice.
+   * Begins a slice, which is the part of a long read that runs without a pause. If a slow disk
+   * makes the slice take too long, its budget is set to zero, which ends the slice.
    */
   beginTimedSlice(budget: Budget): void {
     this.#budget = budget;

@@ -36,7 +36,10 @@ import {
 import type { PageWrite } from './page-writes.ts';
 import { pageBytes, readMetaPages } from './prepare-file.ts';
 
-/** The binding's `maxFreeSpaceToLoad`. A run takes up to three slots in its memory. */
+/**
+ * `maxFreeSpaceToLoad` of the binding (the npm package `lmdb`). A run is a sequence of adjacent
+ * free pages, and takes up to three slots in the binding's memory.
+ */
 export const loadedSlotsMax = 1_000;
 const slotBytes = 8;
 /** A record with this many slots, and the count in front of them, fits into one page. */
@@ -132,8 +135,8 @@ function largeBytesOf(changes: Changes | undefined): number {
  * returns the writes that do so, or none if lmdb sees all those pages anyway.
  *
  * No transaction may run, and the binding must have no free list in memory. Like a commit, this
- * writes only pages that no reader needs and then the meta page, so a crash leaves the checkpoint
- * intact. `metaPages` is changed.
+ * writes only pages that no reader needs and then the meta page, so a crash leaves the last synced
+ * commit (the checkpoint) intact. `metaPages` is changed.
  */
 function sortFreeList(fd: number, metaPages: Buffer, oldestReader: number): PageWrite[] {
   const meta = newestMeta(metaPages);
@@ -176,8 +179,9 @@ export function freePagesOf(fd: number, meta: Meta): Uint8Array {
 
 /**
  * Returns one byte for each page of the commit `to`: 1 if a transaction after `from` may have
- * written the page. Such pages have left the free list, or lie in the file's new end. A reader must
- * have pinned `from` or an older commit all the time, so that no page was freed and used again.
+ * written the page. Such pages have left the free list, or lie in the file's new end. A read
+ * transaction must have held `from` or an older commit all the time, so that no page was freed and
+ * used again.
  */
 export function pagesWrittenBetween(fd: number, from: Meta, to: Meta): Uint8Array {
   const isWritten = new Uint8Array(to.lastPage + 1).fill(1, from.lastPage + 1);
@@ -189,7 +193,8 @@ export function pagesWrittenBetween(fd: number, from: Meta, to: Meta): Uint8Arra
       if (isStillFree[page] === 0) isWritten[page] = 1;
     }
   } catch {
-    // The answer is only a hint. The walk of the store reports a damaged free list.
+    // The answer is only a hint, so the error is ignored. The member's check of its store reports a
+    // damaged free list.
   }
   return isWritten;
 }

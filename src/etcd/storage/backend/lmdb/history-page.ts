@@ -11,7 +11,8 @@ const keyBytes = 12;
 const guessesMax = 2;
 
 /**
- * A page of the history table. A Range request searches that table for each key that it returns.
+ * A page of the table `history`, which holds every version of every key by revision. A Range
+ * request searches that table for each key that it returns.
  */
 export class HistoryPage {
   readonly bytes = Buffer.alloc(pageBytes);

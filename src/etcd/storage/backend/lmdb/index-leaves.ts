@@ -57,7 +57,7 @@ export class IndexLeaves implements IndexPlaces {
     if (finding === undefined) return undefined;
     const { from = emptyBytes, to } = (this.#path.at(-1) as Level).bounds;
     const hole: Hole = { bucket: 'index', from: Buffer.from(from), to: to && Buffer.from(to) };
-    // The caller confirms a finding by asking again, which must read the pages again.
+    // The caller confirms damage by asking a second time, which must read the pages again.
     this.#path.length = 0;
     return { finding, hole };
   }

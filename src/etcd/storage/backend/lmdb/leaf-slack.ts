@@ -11,13 +11,19 @@ import { FileTables } from './file-cursor.ts';
 import { bodyBytes, childAt, keyCountOf, nodeAt, nodeBytes, type TreeRoot } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
 
-/** The sample is about this many runs of neighbouring leaves, 2 MiB, whatever the store's size. */
+/**
+ * The estimate reads a sample of about this many runs (groups of neighbouring leaves), 2 MiB,
+ * whatever the store's size.
+ */
 const runsMax = 64;
 const runLeaves = 8;
 
 const readAt = promisify(read);
 
-/** Reads the sample off the event loop, one run at a time. The commit must stay pinned. */
+/**
+ * Reads the sample off the event loop, one run at a time. A read transaction must hold the commit
+ * meanwhile.
+ */
 export async function slackBytesOf({ fd, meta }: FileCommit): Promise<number> {
   const tables = new FileTables(meta, (...where) => readSync(fd, ...where));
   const scratchPages = Array.from({ length: runLeaves }, () => Buffer.alloc(pageBytes));

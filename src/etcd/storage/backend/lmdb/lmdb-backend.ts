@@ -106,8 +106,9 @@ type Moment = { readonly pin: Pin; readonly metaPages: Uint8Array; readonly size
 
 /**
  * The store on disk. Commits are not synced; `checkpoint` syncs and records how to roll back to
- * that state. A reader stays pinned to the latest checkpoint, so lmdb does not reuse its pages.
- * docs/adr/0003-durability.md describes the steps and what a crash in each leaves.
+ * that state. A pin is a read transaction that stays open. One pin holds the latest checkpoint, so
+ * lmdb does not reuse the checkpoint's pages. docs/adr/0003-durability.md describes the steps and
+ * what a crash in each leaves.
  */
 export class LmdbBackend implements CommittingBackend, FileBackend {
   readonly hasChecksums: boolean;
@@ -140,13 +141,13 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
    */
   #pinning: Promise<void> | undefined;
   /**
-   * False after a commit that failed, or that left part of a transaction pending. No checkpoint may
-   * be taken then.
+   * False after a commit that failed, or that wrote only a part of a caller's transaction. No
+   * checkpoint may be taken then.
    */
   #isWhole = true;
   #isBeforeMoment = false;
   #running: Promise<void> | undefined;
-  /** Whether somebody waits for the running checkpoint. */
+  /** Whether a caller waits for the running checkpoint. */
   #isAwaited = false;
   #next: Promise<void> | undefined;
   #failure: Error | undefined;
@@ -271,7 +272,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   /** Returns lmdb's memory map, limited to the file's size. */
   #mappingOf(fd: number): Mapping | undefined {
     const { size: bytes } = fstatSync(fd);
-    // The binding keeps an outgrown mapping until it closes, and an open file never shrinks.
+    // The binding (the npm package `lmdb`) keeps an outgrown mapping until it closes, and an open
+    // file never shrinks.
     const whole = (this.#mapping ??= mappingOf(fd));
     return whole && bytes <= whole.bytes ? { ...whole, bytes } : undefined;
   }
@@ -398,8 +400,9 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     this.#isWhole = false;
     for (const part of parts) {
       const startMs = meter?.clock.monotonicMs() ?? 0;
-      // If many pages have not been checked for gaps, as after opening a file that has gaps, the
-      // next checkpoint fills the gaps instead.
+      // Gaps are pages of the file that were never written (file-gaps.ts). If many pages have not
+      // been checked for gaps, as after opening a file that has gaps, the next checkpoint fills the
+      // gaps instead.
       const fillsGaps = !this.#gaps.isFarBehind(this.#pageCount());
       const sorting = this.#prepareTransaction(part);
       if (sorting.length > 0) await writePages(this.#fd, sorting);
@@ -472,7 +475,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     }
   }
 
-  /** The caller must let the walk end before it calls `close`. */
+  /** Checks all pages and records. The caller must let this walk end before it calls `close`. */
   walk(options: WalkOptions): Promise<void> {
     const load = (runs: readonly PageRun[]) => this.#prefetcher().load(runs);
     return this.#withCommit((commit) => walkCommit(commit, load, options));

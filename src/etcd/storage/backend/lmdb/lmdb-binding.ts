@@ -25,7 +25,7 @@ export const {
 };
 export const bindingEntry = requireHere.resolve('lmdb');
 
-/** Parts of the binding that its type declarations leave out. */
+/** Parts of the package `lmdb` (the binding) that its type declarations leave out. */
 export type Internals = SharedReader & {
   env: {
     info(): { lastPageNumber: number; mapSize: number };

@@ -1,8 +1,9 @@
 import type { Bucket, ChangeRef, Changes } from '../backend.ts';
 
 /*
- * The instruction format of the binding's writer thread. The binding's own `put` produces the same
- * format, but allocates several objects per change and does not append:
+ * The instruction format of the writer thread in the binding (the npm package `lmdb`). The
+ * binding's own `put` produces the same format, but allocates several objects per change and does
+ * not append:
  *
  *   { flags u32 | database u32 | key's length u32 | key | gap
  *     | value's length u32 | value's address f64 }…   | 0 u32

@@ -1,7 +1,7 @@
 /**
- * The binding follows a null pointer when it cannot enlarge its map, which ends the process with a
- * signal, and its errors do not say why an open has failed. So whatever lmdb will need is tried
- * here first, where a failure is an error with a message.
+ * The binding (the npm package `lmdb`) follows a null pointer when it cannot enlarge its map, which
+ * ends the process with a signal, and its errors do not say why an open has failed. So whatever
+ * lmdb will need is tried here first, where a failure is an error with a message.
  */
 import {
   closeSync,
@@ -109,8 +109,8 @@ function checkData(fd: number, readOnly: true | undefined): number {
 }
 
 /**
- * Allocates the lock file's blocks. lmdb writes that file through a memory map, where a write to a
- * hole on a full volume would cause a SIGBUS.
+ * Allocates the lock file's blocks. lmdb writes that file through a memory map, where a write to an
+ * unallocated block on a full volume would cause a SIGBUS.
  */
 function prepareLock(fd: number): void {
   if (fstatSync(fd).blocks * 512 < lockBytes) {

@@ -3,7 +3,7 @@ import { comparePlaced } from '../../../../base/cursor.ts';
 import { pageBytes } from './prepare-file.ts';
 
 /*
- * A page of lmdb's data format 2 as the binding writes it (little endian, 64 bits):
+ * A page of lmdb's data format 2 as the npm package `lmdb` writes it (little endian, 64 bits):
  *
  *   page number u64 | transaction u64 | unused u16 | flags u16 | lower u16, upper u16
  *   | { node offset u16 }… | gap | nodes                                 (branch and leaf)
@@ -149,7 +149,7 @@ export function countBelow(leaf: Buffer, key: Uint8Array): number {
   return last >= 0 && compareKeyAt(leaf, last, key) === 0 ? last : last + 1;
 }
 
-/** The binding ends a table's name with a zero byte. */
+/** The npm package `lmdb` ends a table's name with a zero byte. */
 export function tableNameAt(page: Buffer, node: number): string {
   return keyAt(page, node).toString('latin1').replace(/\0$/, '');
 }

@@ -12,7 +12,7 @@ import type {
 import type { ValueRef } from '../value-ref.ts';
 import { assertKey } from '../write-behind/pending-writes.ts';
 
-/** The methods of the binding's table that are used here. */
+/** The methods that are used here of a table in the binding (the npm package `lmdb`). */
 export type Db = {
   getBinary(key: Uint8Array, options?: object): Uint8Array | undefined;
   /** Returns the binding's scratch buffer with its `length` overridden, or a view of the file. */
@@ -91,7 +91,10 @@ function readersOf(table: Db): Readers {
   return own;
 }
 
-/** The reads and writes of lmdb's current transaction, or the reads of a pinned transaction. */
+/**
+ * The reads and writes of lmdb's current transaction, or the reads of a pin, which is a read
+ * transaction that stays open.
+ */
 export class LmdbTxn implements WriteTxn, PinnedRead {
   readonly #dbs: Dbs;
   readonly #pin: Pin | undefined;
@@ -194,7 +197,7 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
 
 /**
  * Copies a range's value out of the binding's scratch buffer. The binding's own copy allocates an
- * ArrayBuffer per record, which dominates a scan of the history.
+ * ArrayBuffer per record, which dominates a scan of the table `history`.
  */
 export function pooledCopy(bytes: Buffer & { readonly isGlobal?: boolean }): Buffer {
   if (bytes.isGlobal !== true) return bytes;

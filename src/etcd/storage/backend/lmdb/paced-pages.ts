@@ -13,7 +13,7 @@ const logBytesPerRequest = 128 * 1024;
 
 export type Pacing = {
   readonly share: DiskShare;
-  /** The time over which the pages are spread. It is 0 once somebody waits for them. */
+  /** The time over which the pages are spread. It is 0 once a caller waits for them. */
   readonly spreadMs: () => number;
   /** The size of the store's file. */
   readonly fileBytes: () => number;

@@ -3,7 +3,10 @@ import { u64 } from './lmdb-page.ts';
 /** `damage`: data is lost or would be served wrongly. `waste`: only space is lost. */
 export type Severity = 'damage' | 'waste';
 
-/** Something that a walk has found wrong. The kinds are listed in docs/reference/db-command.md. */
+/**
+ * Something that a walk (a check of all pages, see tree-walk.ts) has found wrong. The kinds are
+ * listed in docs/reference/db-command.md.
+ */
 export type PageProblem = {
   readonly severity: Severity;
   readonly kind: string;

@@ -29,10 +29,10 @@ export type StoreFile = {
 };
 
 /**
- * Rolls the lmdb file back to its last checkpoint and returns the checkpoint, or undefined for an
- * empty store. Only the checkpoint's pages are known to be on disk. Later pages may exist only in
- * the page cache: after a failed write the kernel marks a page clean, and no later sync reports it.
- * The log is replayed to restore them.
+ * Rolls the lmdb file back to its last checkpoint (the last state that was synced) and returns the
+ * checkpoint, or undefined for an empty store. Only the checkpoint's pages are known to be on disk.
+ * Later pages may exist only in the page cache: after a failed write the kernel marks a page clean,
+ * and no later sync reports it. The log is replayed to restore them.
  */
 export async function prepareFile({ dir, disk, log }: StoreFile): Promise<Checkpoint | undefined> {
   await disk.makeDir(dir);
@@ -129,7 +129,10 @@ export function readMetaPages(fd: number): Buffer {
   return pages;
 }
 
-/** The mode of all of a member's files. The binding's default is world-readable. */
+/**
+ * The mode of all of a member's files. The npm package `lmdb` makes its files world-readable by
+ * default.
+ */
 export const fileMode = 0o600;
 
 /**

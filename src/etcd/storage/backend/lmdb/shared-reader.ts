@@ -1,4 +1,7 @@
-/** The binding's methods for the read transaction that all reads without a pin share. */
+/**
+ * The methods of the binding (the npm package `lmdb`) for the read transaction that most reads
+ * share. Only a pin, which is a long-lived view, holds a transaction of its own.
+ */
 export type SharedReader = {
   resetReadTxn(): void;
   ensureReadTxn(): void;

@@ -9,9 +9,9 @@ import { pacePages } from './paced-pages.ts';
 import { readMetaPages } from './prepare-file.ts';
 
 /**
- * On a slow disk, a checkpoint sends its pages in rounds, and each round spreads its pages over one
- * of these times. Readers can force commits during a round, and the next round sends the pages of
- * those commits. The final sync writes what is left.
+ * A checkpoint makes one commit durable. On a slow disk, it sends its pages in rounds, and each
+ * round spreads its pages over one of these times. Readers can force commits during a round, and
+ * the next round sends the pages of those commits. The final sync writes what is left.
  */
 const roundsMs = [8_000, 4_000, 2_000, 1_000];
 /** On a slow disk, a round starts between checkpoints once the WAL has grown by this much. */
@@ -30,7 +30,7 @@ export type SyncedStore = {
   readonly path: string;
   readonly share: DiskShare | undefined;
   readonly sizeBytes: () => number;
-  /** True while somebody waits for a checkpoint. */
+  /** True while a caller waits for a checkpoint. */
   readonly isAwaited: () => boolean;
 };
 

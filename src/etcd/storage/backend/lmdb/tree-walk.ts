@@ -40,7 +40,10 @@ import { pageBytes } from './prepare-file.ts';
 export type TreeProblem = PageProblem & {
   readonly table: string | undefined;
   readonly hole?: Hole | undefined;
-  /** True for a wrong count or sum, which only a second walk can confirm. */
+  /**
+   * True if a table's count of entries or its sum of checksums is wrong. Only a second walk (see
+   * `TreeWalk`) can confirm that.
+   */
   readonly isOfTotal?: boolean;
 };
 

@@ -1,8 +1,8 @@
 /**
- * lmdb trusts its meta pages, so a checkpoint must be shown to fit the lmdb file before it is
- * applied. It fits if both files are the originals that the member wrote. In a copy of a running
- * member's folder, the checkpoint's pages may be missing from the lmdb file, or may have been
- * reused.
+ * lmdb trusts its meta pages, so a checkpoint (the saved meta pages of the last synced commit) must
+ * be shown to fit the lmdb file before it is applied. It fits if both files are the originals that
+ * the member wrote. In a copy of a running member's folder, the checkpoint's pages may be missing
+ * from the lmdb file, or may have been reused.
  */
 
 import { readSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** The checks of a member's store (tree-walk.ts): before lmdb opens it, and on a pinned commit. */
+/**
+ * Checks a member's store for damage (tree-walk.ts): before lmdb opens it, and later on a commit
+ * that is pinned, that is, held by an open read transaction.
+ */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { exitError } from '../../../../base/reports/exit-reason.ts';
 import type { Bucket, FileCommit } from '../backend.ts';

@@ -25,8 +25,8 @@ const scratchResidence = new Uint8Array(runPagesMax + 1);
 let droppedBytes: Buffer | undefined;
 
 /**
- * Without mincore every page counts as missing, and without posix_fadvise pages are read one run
- * after another. Close the loader before the file.
+ * Without mincore every page counts as missing, and without posix_fadvise pages are read one run (a
+ * sequence of adjacent pages) after another. Close the loader before the file.
  */
 export class KernelPageCache implements PageCache {
   readonly #fd: number;

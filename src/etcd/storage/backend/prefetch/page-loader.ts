@@ -4,7 +4,7 @@ import { limits } from '../../../config/limits.ts';
 
 export type PageRun = { readonly page: number; readonly count: number };
 
-/** The kernel's cache of one file. Runs have at most `runPagesMax` pages. */
+/** The kernel's cache of one file. A run is a sequence of adjacent pages, at most `runPagesMax`. */
 export interface PageCache {
   /** The run from its first to its last page that is not in memory; undefined if all are. */
   missing(run: PageRun): PageRun | undefined;

@@ -1,4 +1,4 @@
-/** Reads that are at most this far apart continue a run. */
+/** Reads that are at most this far apart count as one sequential run. */
 const gapBytesMax = 256 * 1024;
 const aheadBytesMax = 8 * 1024 * 1024;
 export const scanStepBytes = 1024 * 1024;

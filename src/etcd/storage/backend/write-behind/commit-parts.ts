@@ -10,10 +10,11 @@ import { ChunkPool, PendingWrites } from './pending-writes.ts';
  *   history, in the order of writing │ derived buckets, in key order │ all other buckets
  *
  * Key order keeps the changes of one page in one part. Only the last part changes the other
- * buckets. So between two parts, the store holds the last whole state, plus some more history and
- * half-changed derived buckets. A mark in the bucket `local` records that the store is partial. Its
- * value is the last history key of the whole state, from which `etcd-ts db surgery` can bring that
- * state back. A member never opens a marked state, because only whole states are checkpointed.
+ * buckets. So between two parts, the store holds the last whole state (one made of complete writes
+ * only), plus some more history and half-changed derived buckets. A mark in the bucket `local`
+ * records that the store is partial. Its value is the last history key of the whole state, from
+ * which `etcd-ts db surgery` can bring that state back. A member never opens a marked state,
+ * because only whole states are checkpointed.
  */
 export const partialKey = Buffer.from('partial');
 

@@ -1,7 +1,10 @@
 import type { ChunkPool, PendingWrites } from './pending-writes.ts';
 import { Layer, ReadCache, type ReadCacheOptions } from './read-cache.ts';
 
-/** What a read consults before the store, for the buckets of one lane. */
+/**
+ * A lane holds the pending writes of some buckets, in layers (see `Lane`). This is what a read of
+ * those buckets consults before it goes to the store.
+ */
 export type LaneView = {
   /** Newest first. */
   readonly layers: readonly Layer[];

@@ -24,8 +24,9 @@ type PinEnds = Pick<PinnedRead, 'laterCommit' | 'close'>;
 const scratchPlace = new ValueRef();
 
 /**
- * Layers over a store: the newest layer of the bucket's lane that has a key decides, then that
- * lane's cache. Writes go to the lane's first layer.
+ * A transaction that sees pending writes on top of a store. Each bucket belongs to a lane, which
+ * holds its pending writes in layers, newest first. A read takes the newest layer that has the key,
+ * then the lane's cache, and then the store. Writes go to the lane's first layer.
  */
 export class LayeredTxn implements WriteTxn, PinnedRead {
   /** False during a write, which usually replaces what it has read. */

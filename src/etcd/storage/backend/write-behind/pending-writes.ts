@@ -69,7 +69,10 @@ type Order = { ids: number[]; sorted: number };
 const historyNumber = buckets.indexOf('history');
 const indexNumber = buckets.indexOf('index');
 
-/** The bucket's position in `buckets`. Every put needs these two, and a lookup by name is slow. */
+/**
+ * The bucket's position in `buckets`. Every put needs the positions of `history` and `index`, so
+ * those two skip the slow lookup by name.
+ */
 export function bucketNumber(bucket: Bucket): number {
   if (bucket === 'index') return indexNumber;
   return bucket === 'history' ? historyNumber : buckets.indexOf(bucket);
@@ -160,7 +163,10 @@ export class PendingWrites implements Changes {
   #used = 0;
   #count = 0;
   #bytes = 0;
-  /** Built only when a range asks; the first `#ordered` entries are in it. */
+  /**
+   * The entries of each bucket in key order. They are built only when a range read needs them, and
+   * cover the first `#ordered` entries.
+   */
   readonly #orders: (Order | undefined)[] = [];
   #ordered = 0;
   /** Undo log: the counts at the transaction's start, and each replaced entry's value fields. */

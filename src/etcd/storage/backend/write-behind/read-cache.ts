@@ -2,7 +2,10 @@ import type { Clock } from '../../../../base/clock.ts';
 import type { Bucket } from '../backend.ts';
 import { type ChunkPool, PendingWrites } from './pending-writes.ts';
 
-/** A group of writes that is committed together, or that a pin separates from later writes. */
+/**
+ * A layer is a group of writes that is committed together, or that a pinned read view separates
+ * from later writes.
+ */
 export class Layer {
   readonly writes: PendingWrites;
   /** Whether the writes have reached the underlying store. */

@@ -23,10 +23,10 @@ import { LayeredTxn } from './layered-txn.ts';
 import { ChunkPool, chunkBytes, type PendingWrites } from './pending-writes.ts';
 import type { Layer } from './read-cache.ts';
 
-/** Which lanes a commit takes. */
+/** Which pending writes a commit takes: only those of the table `history`, or all. */
 type Scope = 'history' | 'all';
 
-/** The state before a long write. */
+/** What readers see during a long write, which is explained at `WriteBehindBackend`. */
 type Before = {
   readonly view: ReadTxn;
   readonly pin: () => PinnedRead;
@@ -34,7 +34,10 @@ type Before = {
   readonly layers: ReadonlySet<Layer>;
 };
 
-/** Each pinned view adds a layer, and each lookup visits all layers, so their number is bounded. */
+/**
+ * Each pinned view (a `PinnedRead`) adds a layer, and each lookup visits all layers, so their
+ * number is bounded.
+ */
 const layersMax = 64;
 
 /**
@@ -43,11 +46,13 @@ const layersMax = 64;
  *
  *   write ──▶ active layer ──commit or pin──▶ frozen layers ──committed──▶ store below
  *
- * There are two lanes of such layers. History is large and goes to the end of its table, so it is
- * committed soon. The other buckets are small and change pages everywhere, so they wait as long as
- * they can, usually for a checkpoint. A checkpoint is taken only after a commit of both lanes, and
- * so holds whole transactions. No acknowledged write is lost: a start goes back to the checkpoint
- * and replays the log from its applied index (docs/adr/0003-durability.md and 0013).
+ * There are two stacks of such layers, called lanes. One is for the bucket `history` (all versions
+ * of keys, by revision), whose records are large and go to the end of the table, so it is committed
+ * soon. The other buckets are small and change pages everywhere, so they wait as long as they can,
+ * usually for a checkpoint (a sync of the store, from which a start can begin). A checkpoint is
+ * taken only after a commit of both lanes, and so holds whole transactions. No acknowledged write
+ * is lost: a start goes back to the checkpoint and replays the log from its applied index
+ * (docs/adr/0003-durability.md and 0013).
  *
  * A long write is one transaction that may be larger than memory (`LongWrite`). A commit is whole
  * if it leaves the store with complete transactions only, and partial otherwise. Before a long
@@ -212,7 +217,7 @@ export class WriteBehindBackend implements FileBackend {
   /**
    * Backpressure during a long write. It starts a commit early, because later counts and scans must
    * merge whatever is still pending. But it makes the writer wait only when the backlog is full,
-   * because a commit takes longer than the slices that filled it.
+   * because a commit takes longer than making the writes that it contains.
    */
   #roomInLongWrite(): Promise<void> | undefined {
     const share = this.#pendingBytes() / this.#backlogBytes;
@@ -235,7 +240,10 @@ export class WriteBehindBackend implements FileBackend {
     return this.#below.hasChecksums;
   }
 
-  /** Pending writes are not on the disk, so the walk need not wait for them. */
+  /**
+   * Checks the store on disk for damage. Pending writes are not on the disk, so the check need not
+   * wait for them.
+   */
   async walk(options: WalkOptions): Promise<void> {
     await this.#below.walk?.(options);
   }
