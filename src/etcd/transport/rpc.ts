@@ -67,7 +67,7 @@ export function joinParts(parts: readonly Uint8Array[]): Uint8Array {
   return whole;
 }
 
-/** Like `callUnary`, but does not concatenate the response's parts. */
+/** Like `callUnary`, but does not concatenate the parts of the response. */
 export function callInParts(
   rpc: UnaryRpc,
   request: Uint8Array,

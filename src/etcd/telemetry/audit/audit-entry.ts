@@ -112,10 +112,11 @@ const targets: {
   ForgetLeader: ({ leaderId }) => member({ ID: leaderId }),
   Drain: nothing,
   Observe: 'read',
-  // ReportServing changes nothing in the cluster. If it causes a drain, the drain is logged.
+  // ReportServing changes nothing in the cluster. If it makes the member send its clients away,
+  // that is logged.
   ReportServing: 'read',
   ReplicaState: 'read',
-  // The audit log of the source cluster says who made these changes.
+  // A replica replays the changes of another cluster, whose own audit log says who made them.
   Replay: 'read',
   ChangeUsers: 'read',
   Promote: ({ promotion }) => ({ forced: promotion?.isForced === true }),

@@ -16,8 +16,8 @@ type AuditParts = {
 /** Lines wait for a slow or full output up to this size: about 20,000 of them. */
 const waitingBytesMax = 4 * 1024 * 1024;
 /**
- * Further room for callers that are within their quota, so that a caller who fills the queue does
- * not cost the others their lines.
+ * Further room for callers that are within their quota of log bytes (caller-quotas.ts), so that a
+ * caller who fills the queue does not cost the others their lines.
  */
 const reserveBytes = 1024 * 1024;
 const batchBytesMax = 256 * 1024;

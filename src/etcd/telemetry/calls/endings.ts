@@ -10,7 +10,10 @@ import {
 } from '../../../proto/errors.ts';
 import { type EndingReason, endingRows } from './ending-reasons.ts';
 
-/** Unauthenticated clients can cause these lines, so they are rate-limited for each reason. */
+/**
+ * Unauthenticated clients can cause the log lines about ended connections and calls, so they are
+ * rate-limited for each reason.
+ */
 const PERIOD_MS = 10_000;
 const LINES_MAX = 3;
 
@@ -90,7 +93,8 @@ function reasonOf(error: unknown): EndingReason | undefined {
   if (error instanceof OutageError) return 'unhealthy';
   if (error instanceof PrefixQuotaError) return undefined;
   if (error instanceof StatusError) {
-    // Errors with this code that concern a request are all marked, so this one concerns a response.
+    // Every ResourceExhausted error about a request has been given its reason by `endedFor`. So
+    // this error, which has none, is about a response.
     if (error.code === Code.resourceExhausted) return 'response-too-large';
     // A lock or an election wraps the errors of the calls that it makes.
     return reasonOf(error.cause);

@@ -1,6 +1,6 @@
 /**
- * Truncates and escapes keys for `top` and the audit log. A truncated key is a string of one
- * character per byte, so it holds on to no request's buffer.
+ * Truncates and escapes keys for `etcd-ts top` and the audit log. A truncated key is a string of
+ * one character per byte, so it holds on to no request's buffer.
  */
 import { latin1Text } from '../../../base/bytes.ts';
 import { quoted } from '../../../base/text/go-text.ts';

@@ -4,7 +4,9 @@ import type { Instruments } from './instruments.ts';
 
 export type ReplicaMetrics = ReturnType<typeof replicaMetrics>;
 
-/** A cluster that never was a replica has none of these series. */
+/**
+ * Metrics of a replica (a live copy of another cluster). Other clusters have none of these series.
+ */
 export function replicaMetrics(make: Instruments) {
   return {
     active: make.optionalGauge(
@@ -40,7 +42,8 @@ export function sampleReplica(
   revision: number,
   nowMs: number,
 ): void {
-  // After a promotion the record still has its last report and its stop, but they no longer apply.
+  // After the replica's promotion to an ordinary cluster, the record still has its last progress
+  // report and its reason for stopping, but they no longer apply.
   const active = record?.promotion === undefined ? record : undefined;
   const { sourceRevision = 0 } = active?.report ?? {};
   metrics.active.set(record && (active ? 1 : 0));

@@ -145,7 +145,8 @@ export class SlowRequests {
             req_size: bytes.length,
             response_revision: revision,
           };
-    // The batch may have started before the request arrived; the waiting time is then zero.
+    // The batch of entries may have begun to be applied before the request arrived. The waiting
+    // time is then zero.
     this.#trace(operation, fields, startedMs, nowMs, [
       ['process raft request', Math.max(startedMs, applyMs)],
       ['apply to the store', nowMs],

@@ -46,7 +46,7 @@ export interface RequestTiming {
   /** A cheap monotonic time, which may be cached from earlier in this event-loop callback. */
   nowMs(): number;
   exactMs(): number;
-  /** Records a Range: its start, when its barrier was passed, and its result or error. */
+  /** Records a Range: its start, when its read barrier was passed, and its result or error. */
   rangeEnded(
     request: RangeRequest,
     startedMs: number,
@@ -56,7 +56,7 @@ export interface RequestTiming {
   ): void;
   /** Records one page of a RangeStream. `readMs` is Infinity if it was refused before reading. */
   pageEnded(readMs: number, isOk: boolean): void;
-  /** Records a read-only transaction, timed from when its barrier was passed. */
+  /** Records a read-only transaction, timed from when its read barrier was passed. */
   readTxnEnded(
     request: TxnRequest,
     startedMs: number,

@@ -12,7 +12,7 @@ const HOLD_MS = { renewal: 1_000, other: 400 };
 
 /**
  * Makes a client's next call go to another member, after this member has refused a call because it
- * is draining.
+ * is draining (sending its clients elsewhere).
  *
  * gRPC skips a member only while it is still connecting to that member. So the client's connection
  * is dismissed, and its next connection is held: it gets no answer for a while. A client with

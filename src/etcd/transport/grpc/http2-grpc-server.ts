@@ -84,7 +84,8 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
       application,
       concurrentStreamsMax: this.#concurrentStreamsMax,
       keepalive: this.#keepalive,
-      // etcd gives such a connection to Go's HTTP server, which has no limit on pings.
+      // etcd gives a connection that may also carry other requests than gRPC to Go's HTTP server,
+      // which has no limit on pings.
       acceptsAllPings: others !== undefined,
       clock: this.clock,
       blocks: this.#blocks,
@@ -246,7 +247,9 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
 /** Discards the body of a refused request. */
 const deaf: StreamReader = { data: () => {}, onWritable: () => {}, aborted: () => {} };
 
-/** Adds a client certificate's subject to the server, for the calls of one connection. */
+/**
+ * The `CallOwner` of one connection's calls: the server, plus that connection's client certificate.
+ */
 class OwnerOfNamed implements CallOwner {
   readonly clock: Clock;
   readonly receiveBytesMax: number;

@@ -14,7 +14,8 @@ export const MESSAGE_PREFIX_BYTES = 5;
 const FIRST_CAPACITY_BYTES = 4_096;
 /**
  * Each step of growth costs an allocation and a copy. So a buffer grows by `factor` while its
- * connection holds less than `share` of its limit. Otherwise the buffer doubles.
+ * connection holds less than the fraction `share` of its memory limit. Otherwise the buffer
+ * doubles.
  */
 const FAST_GROWTH = { factor: 16, share: 1 / 32 };
 

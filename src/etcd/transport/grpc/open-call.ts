@@ -103,8 +103,8 @@ export class OpenCall implements Call {
  *
  * A call that was refused before it had any effect is ended in a way that makes its client retry.
  * gRPC retries after REFUSED_STREAM, but only once, and may pick the same member again. etcd's Go
- * client keeps retrying after one particular status, so it gets that status instead. It is
- * recognized by its metadata.
+ * client keeps retrying after one particular status, so that client gets that status instead. The
+ * client is recognized by its metadata.
  */
 export function sendStatus(stream: Http2Stream, call: Call, status: Status, error: unknown): void {
   if (!isRefusal(error)) return stream.sendHeaders(trailersOnly(status), true);

@@ -259,7 +259,7 @@ export class Sender {
     if (stream.queue !== undefined && stream.sendWindow > 0) this.#ready.add(stream);
   }
 
-  /** Sends one frame and moves the stream to the back of the line. */
+  /** Sends one frame and moves the stream behind the other waiting streams. */
   #sendSome(stream: Http2Stream, queue: SendQueue): void {
     const length = Math.min(
       queue.sizeBytes,

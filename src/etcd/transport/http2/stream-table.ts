@@ -22,8 +22,8 @@ import { TokenBucket } from './token-bucket.ts';
 
 const STREAM_ID_MAX = 0x7fffffff;
 /**
- * The memory account counts streams in batches, so that most requests need not touch it. The first
- * streams are included in the cost of their connection.
+ * The memory account (the budget for memory that clients hold) counts streams in batches, so that
+ * most requests need not touch it. The first streams are included in the cost of their connection.
  */
 const FREE_STREAMS = 2;
 const COUNTED_TOGETHER = 8;
