@@ -139,7 +139,10 @@ async function notifyOnceRejoined(member: RunningMember): Promise<void> {
   if (await awaitRejoined(member)) await notifyReady(socket, member.log);
 }
 
-/** Under a seccomp filter this takes a moment, which the start does not wait for. */
+/**
+ * Logs the memory limit and which C library calls are available. Under a seccomp filter, finding
+ * those takes a moment, so the start does not wait for it.
+ */
 async function logPlatform(config: Config, log: Log): Promise<void> {
   const { used, unused } = await findNativeCalls();
   log.info('detected the memory limit and native calls', {
