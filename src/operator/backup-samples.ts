@@ -5,7 +5,7 @@ export type BackupSample = {
   readonly namespace: string;
   readonly name: string;
   readonly isReady: boolean;
-  /** Undefined if there is no such backup. */
+  /** An age is undefined if the cluster has no successful, or no verified, backup. */
   readonly successfulAgeSeconds: number | undefined;
   readonly verifiedAgeSeconds: number | undefined;
 };

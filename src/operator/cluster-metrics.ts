@@ -58,8 +58,8 @@ export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string
 }
 
 /**
- * Removes the quoted names of keys and users from a finding, because every pod can read the
- * metrics.
+ * Removes the quoted names of keys and users from a finding, which is a member's description of
+ * damage in its database. The names must go because every pod can read the metrics.
  */
 function withoutNames(finding: string): string {
   // A finding that was cut may end inside a name.

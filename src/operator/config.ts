@@ -8,7 +8,7 @@ import { defaultWaits } from './core/limits.ts';
 /** The settings of `etcd-ts operator`; frozen once parsed. */
 export type OperatorConfig = ReturnType<typeof configOf>;
 
-/** `host` '' is every address of the machine. */
+/** An empty `host` means every address of the machine. */
 export type ListenAddress = { readonly host: string; readonly port: number };
 
 export type ParsedOperatorConfig =
@@ -24,7 +24,10 @@ function flag<T>(usage: string, initial: string, read: z.ZodType<T>, about: stri
   return { name, usage, type: 'text', initial, read, about, ...alone } as const;
 }
 
-/** A wait must end well before `phaseMsMax`, and before the shortest certificate expires. */
+/**
+ * Declares a flag for a waiting time. The wait must end well before the deadline of the change that
+ * waits (`phaseMsMax`), and before the shortest certificate expires.
+ */
 function waitFlag(name: string, initialMs: number, about: string) {
   const refusal = 'must be a duration from 1s to 5m';
   const read = text

@@ -25,10 +25,11 @@ export type FeatureIo = PassHooks & {
   credentials?(memberName: string): MemberCredentials;
   /**
    * The executors of the feature's actions. Each resolves to false if nothing was done.
-   * `byPlatform` hands the action to the platform, and is allowed only for a PlatformAction.
+   * `byPlatform` hands the action to the platform, which is Kubernetes or `etcd-ts up`, and is
+   * allowed only for a PlatformAction.
    */
   readonly execute?: { readonly [Kind in Action['kind']]?: Executor<ActionOf<Kind>> };
-  /** A member's stream or the platform has reported a change. */
+  /** Called when a member has reported a change, or when a pod or another object has changed. */
   changed?(): void;
   /** Called periodically, so that the feature can notice a member whose stream has gone silent. */
   tick?(): void;
@@ -40,7 +41,7 @@ export type FeatureIo = PassHooks & {
  *
  * An error before `planned` ends the pass without writing a status, so a hook leaves out what it
  * cannot read instead of throwing. An operator pod without the Lease calls only `begin` and
- * `connect`, so these two hooks must not write in such a pod.
+ * `connect`, so these two hooks must not write anything while the pod lacks the Lease.
  */
 type PassHooks = {
   begin?(declared: DeclaredAccess): Promise<void>;
@@ -56,8 +57,8 @@ type PassHooks = {
    */
   planned?(result: ReconcileResult): void | Promise<number | undefined>;
   /**
-   * Returns true if the feature executes this batch of planned actions itself, so that the batch
-   * can outlast the pass. The runner then skips that batch.
+   * Returns true if the feature executes this list of planned actions itself, so that the actions
+   * can outlast the pass. The runner then skips that list.
    */
   claim?(batch: readonly Action[]): boolean;
   /** Whether the feature needs another pass soon, although this pass had nothing to do. */

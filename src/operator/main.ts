@@ -92,8 +92,8 @@ class Operator {
   #leadership: Leadership | undefined;
   readonly #controller: Controller;
   /**
-   * Watches the members while this pod lacks the Lease. It is a separate controller, so that the
-   * acting controller begins with fresh caches.
+   * The passive controller. It only watches the members, while this pod lacks the Lease. It is a
+   * separate controller, so that the acting controller begins with fresh caches.
    */
   #passive: Controller | undefined;
   readonly #metrics: OperatorMetrics;

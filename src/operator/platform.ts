@@ -10,8 +10,8 @@ import type { MemberTarget } from './member-client/member-connections.ts';
 import type { MemberCredentials } from './member-client/member-credentials.ts';
 
 /**
- * Where one cluster's members run: Kubernetes, the processes of `etcd-ts up`, or the tests' world.
- * Every observation must show the effect of every action that has been executed.
+ * Where one cluster's members run: Kubernetes, the processes of `etcd-ts up`, or the tests'
+ * simulation. Every observation must show the effect of every action that has been executed.
  */
 export interface Platform {
   /** Secrets, and the finalizers and statuses of EtcdUsers and EtcdRoles. */
@@ -26,8 +26,8 @@ export interface Platform {
   credentials?(cluster: EtcdCluster, memberName: string, own: MemberCredentials): MemberCredentials;
   declared(): DeclaredAccess;
   /**
-   * Returns what is known without any request, because a failover cannot wait. `before` has the
-   * targets of the previous snapshot.
+   * Returns what is known without any request, because a failover cannot wait. `before` lists the
+   * members that the previous snapshot said to connect to.
    */
   snapshot(cluster: EtcdCluster, before: readonly MemberTarget[]): Snapshot;
   /** Observes for a pass, after the members have answered. */
@@ -42,8 +42,8 @@ export interface Platform {
   writeStatus(cluster: EtcdCluster, status: EtcdClusterStatus): Promise<boolean>;
   execute(cluster: EtcdCluster, action: PlatformAction): Promise<unknown>;
   /**
-   * Makes every write to these objects fail that is still on its way. A platform whose writes
-   * cannot arrive late does not have this method.
+   * Makes every write to these objects that is still in flight fail. A platform whose writes cannot
+   * arrive late does not have this method.
    */
   revokeWrites?:
     | ((cluster: EtcdCluster, found: Revocable, time: string) => Promise<void>)

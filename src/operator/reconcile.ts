@@ -26,9 +26,9 @@ import { upgrades } from './features/upgrades/feature.ts';
 import { users } from './features/users/feature.ts';
 
 /**
- * Preparations, holds, io hooks and reports run in this order, so a feature's report sees the
- * reports of the features above it, and may override them. core/precedence.ts orders the other
- * steps.
+ * The features' `prepare` and `hold` functions, io hooks and reports run in this order. So a
+ * feature's report sees the reports of the features above it, and may override them.
+ * core/precedence.ts orders the other steps.
  */
 export const operatorFeatures: readonly Feature[] = [
   membership,

@@ -9,7 +9,7 @@ export type Cause = {
   readonly reason: Reason;
   readonly message: string;
   /**
-   * For an EtcdCluster, the remedies of its outcome and its conditions become `status.remedies`.
+   * The commands to suggest to the user. For an EtcdCluster they are listed in `status.remedies`.
    */
   readonly remedies?: readonly Remedy[] | undefined;
 };
@@ -22,7 +22,10 @@ export function foreignReason(reason: string): Reason {
   return reason as Reason;
 }
 
-/** Adds remedies to an outcome or a condition, both as data and at the end of its message. */
+/**
+ * Adds suggested commands (remedies) to a condition or to the result of a planning step, both as
+ * data and at the end of its message.
+ */
 export function withRemedies<T extends Cause>(
   cause: T,
   ...suggestions: readonly Suggestion[]

@@ -5,10 +5,11 @@ import type { MemberPlan, VolumePlan } from './member-plan.ts';
 import type { ObservedPod, ObservedWorkload } from './observed.ts';
 
 /**
- * Everything reconcile can ask for. The runner executes the actions of one batch in order and stops
- * at the first that fails; the next pass starts from what is then observed. Every action is safe to
- * repeat: when its effect is already there (etcd answers «peer URL exists» or «member not found»;
- * Kubernetes answers 404 to a delete) it has succeeded.
+ * Everything that a reconcile pass can ask for. Each planning step returns a list of actions. The
+ * runner (runner/runner.ts) executes a list in order and stops at the first action that fails; the
+ * next pass starts from what is then observed. Every action is safe to repeat: when its effect is
+ * already there (etcd answers «peer URL exists» or «member not found»; Kubernetes answers 404 to a
+ * delete) it has succeeded.
  */
 export type Action = PlatformAction | MembershipAction | Described<FeatureActions> | EmitEvent;
 
@@ -17,7 +18,9 @@ export type ActionOf<Kind extends Action['kind']> = Extract<Action, { readonly k
 /** A feature adds the fields of each action that it executes itself, under the action's kind. */
 export interface FeatureActions {}
 
-/** Like `FeatureActions`, but for the actions that each platform executes in its own way. */
+/**
+ * A feature adds here the actions that Kubernetes and `etcd-ts up` each execute in their own way.
+ */
 export interface PlatformActions {}
 
 /** `what` says what the action does, for conditions and events. */
@@ -30,16 +33,22 @@ declare const madeByGate: unique symbol;
 /** Allows one restart, stop or removal of a member. Only operations/gate.ts issues permits. */
 export type Permit = {
   readonly [madeByGate]: true;
-  /** `Checked`, or the name of an exemption. */
+  /**
+   * Why the permit was issued: `Checked` if the quorum checks have passed, or else the name of the
+   * exemption from those checks, such as `Hibernation`.
+   */
   readonly ground: string;
-  /** The workload that the gate has checked. The write fails if the workload has changed since. */
+  /**
+   * The UID and resource version of the workload as operations/gate.ts saw it. The write fails if
+   * the workload has changed since.
+   */
   readonly uid: string | undefined;
   readonly version: string | undefined;
 };
 
 /** A change to StatefulSets, claims and pods, or to the processes and folders of `etcd-ts up`. */
 export type PlatformAction =
-  /** Server-side apply. The local platform only remembers kind, name and hash. */
+  /** Server-side apply. `etcd-ts up` only remembers the object's kind, name and hash. */
   | { readonly kind: 'apply-object'; readonly object: KubernetesObject; readonly hash: string }
   | { readonly kind: 'delete-network-policy'; readonly name: string; readonly uid: string }
   /**
@@ -62,7 +71,10 @@ export type PlatformAction =
   | ({ readonly kind: 'own-volume'; readonly isOwned: boolean } & VolumeNamed)
   /** Gives a claim the manifest's labels and annotations. */
   | ({ readonly kind: 'label-volume' } & VolumeNamed)
-  /** Records on a claim whether its member has peer TLS, and its cluster's protections. */
+  /**
+   * Records on a claim whether its member has peer TLS, and which protective defaults, such as
+   * https, its cluster started with (base/reports/protections.ts).
+   */
   | ({
       readonly kind: 'mark-volume';
       readonly hasPeerTls?: boolean;
@@ -94,8 +106,8 @@ export type PlatformAction =
   | { readonly kind: 'ensure-member'; readonly member: MemberPlan; readonly permit?: Permit }
   /**
    * Changes a workload without restarting its pod. A founder then joins the cluster at every later
-   * start, instead of bootstrapping a new one. Any workload then waits for `ensure-member` before
-   * it restarts its pod.
+   * start, instead of bootstrapping a new one. Afterwards, a change of the workload's template
+   * restarts the pod only through `ensure-member`.
    */
   | ({ readonly kind: 'settle-member' } & WorkloadNamed)
   /** Scales the workload back to exactly one process, without changing its template. */

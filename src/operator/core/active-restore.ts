@@ -16,13 +16,15 @@ import type { Observed } from './observed.ts';
  *
  * A restore is requested while its `replaces` equals the cluster id in the status, so the new id of
  * the restored cluster ends the request for good. The restore is active, and the members stop, once
- * the status also records that its trial has passed (restore/restore-trial.ts).
+ * the status also records that a trial restore into temporary space has succeeded
+ * (restore/restore-trial.ts).
  */
 export function activeRestore(cluster: EtcdCluster): RestoreSpec | undefined {
   const restore = requestedRestore(cluster);
   const { restoring } = cluster.status ?? {};
   if (restore === undefined || restoring?.replaces !== restore.replaces) return undefined;
-  // A replica's seed keeps the revision of its source, so it needs no bump.
+  // The seed of a replica cluster, which is its first copy of the source cluster's data, keeps the
+  // source's revision. So its revision is not bumped.
   if (seedOf(restore)) return restore;
   const { bumpFrom } = restoring.source;
   // The EtcdBackup may have been deleted since; the status remembers its location.
@@ -32,8 +34,10 @@ export function activeRestore(cluster: EtcdCluster): RestoreSpec | undefined {
 }
 
 /**
- * Returns the restore or the new seed that targets this cluster, whether or not its trial has
- * passed. A replica is never restored, because the result would take writes.
+ * Returns the restore that targets this cluster, whether or not its trial has passed. For a
+ * replica, which is a live copy of another cluster, it can only be a request to copy that source
+ * again (`reseeds`). A replica is never restored from a backup, because the result would take
+ * writes.
  */
 export function requestedRestore(cluster: EtcdCluster): RestoreSpec | undefined {
   const { spec, status } = cluster;

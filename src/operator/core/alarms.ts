@@ -67,7 +67,10 @@ export function writeBlockingAlarm(state: ClusterState): Cause | undefined {
   return { reason: 'AlarmNoSpace', message };
 }
 
-/** Whether a quarter of the quota is used. A member without a quota is measured by the default. */
+/**
+ * Whether a quarter of the quota is used. A member without a quota is compared with the default
+ * quota.
+ */
 export function isFilling({ dbSizeInUse, dbSizeQuota = 0 }: MemberReport): boolean {
   return dbSizeInUse > (dbSizeQuota > 0 ? dbSizeQuota : defaultQuotaBytes) / 4;
 }

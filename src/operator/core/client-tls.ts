@@ -8,8 +8,8 @@ import { securedUrl } from './member-plan.ts';
 
 /**
  * The next `status.defaultClientTLS`, for a cluster whose spec has its defaults applied. The value
- * is kept while the manifest has its own `tls.client`, so that removing that field leads back to
- * the default.
+ * is kept while the manifest has its own `tls.client`, so that removing that field brings the same
+ * default back.
  */
 export function clientDefaultOf({ spec, status }: EtcdCluster) {
   if (spec.tls?.client === undefined) return undefined;

@@ -6,9 +6,10 @@ import type { MemberFacts } from './state.ts';
 import type { StepInput } from './step.ts';
 
 /**
- * Returns the damage that the member has found. Only a report on the member's open stream clears a
- * finding. Until then the status keeps the finding, because a member that restarts or has been
- * removed reports nothing, and its volume must still be retained.
+ * Returns the damage that the member has found. Such a finding is cleared only by a report without
+ * damage on the member's open Failover.Observe stream. Until then the status keeps the finding,
+ * because a member that restarts or has been removed reports nothing, and its volume must still be
+ * retained.
  */
 export function damageOf(
   { cluster }: StepInput,

@@ -121,7 +121,8 @@ function memberFacts(
     logEnd: streamed ? { term: streamed.lastTerm, index: streamed.lastIndex } : report?.logEnd,
     outage: streamed?.outage,
     damage: undefined,
-    // A broken stream counts too, because the full volume may have ended the process.
+    // The last report counts even if the member's Failover.Observe stream has broken since, because
+    // the full volume may have ended the process.
     fullVolumeBytes: lastReportOf(observed, pod)?.fullVolumeBytes,
     isLeader: listed !== undefined && leaderId !== 0n && listed.id === leaderId,
     isLearner: listed?.isLearner ?? report?.isLearner ?? false,
@@ -133,13 +134,14 @@ function memberFacts(
 /**
  * Returns the volume that counts as the member's own.
  *
- * If the volume of a silent member is retained, the member may still return and vote. Its volume
- * then counts as being deleted, and not as lost: a member that counted as lost could keep the
- * others from ever being a quorum.
+ * If a member does not answer and its volume is marked as retained, the member may still return and
+ * vote. Its volume then counts as being deleted, and not as lost: a member that counted as lost
+ * could keep the others from ever being a quorum.
  *
- * A rebuild retains the volume before it removes the member. If the quorum is lost in between, the
- * volume still counts as the member's. No user has given that data up, and the member's return may
- * bring the quorum back.
+ * To rebuild a failed member, the operator first marks its volume as retained (kept, but unused),
+ * and then removes the member from etcd. If the quorum is lost in between, the volume still counts
+ * as the member's. No user has given that data up, and the member's return may bring the quorum
+ * back.
  */
 function volumeOf(
   volumes: readonly ObservedVolume[],
@@ -156,9 +158,9 @@ function volumeOf(
 }
 
 /**
- * The volumes that an interrupted rebuild has retained (see `volumeOf`), for members whose
- * workloads a hibernation or a user has deleted since. A survivor's member list may have missed a
- * removal, so the status must list the member as a voter too.
+ * Returns the volumes that an interrupted rebuild has retained (see `volumeOf`), if the member's
+ * workload has been deleted since, by a hibernation or by a user. The member list of a surviving
+ * member may have missed a removal, so the status must list the volume's member as a voter too.
  */
 function keptForVoters({ cluster, observed }: StepInput, { kind, members }: Membership) {
   const isVoter = (name: string): boolean =>

@@ -9,7 +9,7 @@ import type { StepInput } from './step.ts';
 /**
  * Returns a member's identity as its workload records it, or else as the status does. The identity
  * is derived from the name only for a new member, and for a member that 0.2.0 or earlier started.
- * Undefined for a foreign member.
+ * Returns undefined for a member that the operator does not run, such as one added with etcdctl.
  */
 export function identityOf(
   input: Pick<StepInput, 'cluster' | 'settings'> & {
@@ -35,7 +35,10 @@ export function identityOf(
   );
 }
 
-/** During a restore the status describes the old cluster, whose members had the same names. */
+/**
+ * The member's identity as the status records it. The status is ignored during a restore, when it
+ * describes the old cluster, whose members had the same names.
+ */
 export function recordedMember(cluster: EtcdCluster, name: string) {
   const members = activeRestore(cluster) === undefined ? cluster.status?.members : undefined;
   const { peerURL, clientURL, workload, volume } = members?.find((one) => one.name === name) ?? {};

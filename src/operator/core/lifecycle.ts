@@ -7,7 +7,8 @@ import type { Lifecycle, MemberState, TakeoverPhase } from './state.ts';
 import type { StepInput } from './step.ts';
 
 /**
- * The first stage that applies counts: a restore ends a recovery, and both postpone a hibernation.
+ * Returns the first stage that applies. So a restore from a backup ends a recovery from a lost
+ * quorum, and both postpone a hibernation.
  */
 export function lifecycleOf(
   input: StepInput,
@@ -66,7 +67,10 @@ export function isPlanning(cluster: EtcdCluster): boolean {
   return cluster.spec.bootstrap?.adopt !== undefined && !cluster.status?.clusterID;
 }
 
-/** Whether the old members may still have to run: from the plan until the finish. */
+/**
+ * Whether the members of the foreign StatefulSet may still have to run. That is so in every phase
+ * of a takeover before `Finished`.
+ */
 export function isBeingTakenOver(phase: TakeoverPhase): boolean {
   return phase !== 'None' && phase !== 'Finished';
 }

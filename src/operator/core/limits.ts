@@ -38,10 +38,13 @@ export const reconcileLimits = Object.freeze({
   phaseMsMax: 600_000,
   /**
    * How long a new member may take to join: enough for an autoscaler to add a node, and to pull an
-   * image. An optional move is undone after this time.
+   * image. An optional move of a member, such as to a better zone, is undone after this time.
    */
   joinMsMax: 300_000,
-  /** How long a successor waits for a new node before its predecessor frees one. */
+  /**
+   * How long a new member waits for a new node. After that, the member that it replaces leaves
+   * first, to free a node.
+   */
   newNodeMsMax: 60_000,
   /**
    * Kubelet waits 20 s before the third restart of a crashing container, and 40 s before the next.
@@ -60,14 +63,15 @@ export const reconcileLimits = Object.freeze({
   /** The polling interval of a stable cluster; watches and streams wake the operator earlier. */
   stableWaitMs: 15_000,
   /**
-   * The polling interval of a cluster at rest is drawn from this range, to spread a fleet's passes.
-   * It bounds how late a changed Secret is noticed, and the manual states that bound.
+   * The polling interval of a cluster in which nothing is pending is drawn from this range, to
+   * spread a fleet's passes. It bounds how late a changed Secret is noticed, and the manual states
+   * that bound.
    */
   restMinMs: 80_000,
   restMaxMs: 100_000,
   /**
-   * The lag up to which a replica counts as healthy. It allows for a restarted follower and clock
-   * skew.
+   * The lag up to which a replica cluster counts as healthy. It allows for clock skew, and for a
+   * restart of the process that replays the source cluster's changes.
    */
   replicaLagMsMax: 30_000,
   /** How long later passes reuse the passwords and users that a pass has read. */

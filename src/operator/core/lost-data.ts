@@ -13,7 +13,10 @@ import type { PlanInput } from './step.ts';
 
 export const needsRestore = 'NeedsRestore';
 
-/** The hole in the member's log, if a recovery may cut the log there. */
+/**
+ * The hole in the member's WAL, which is a damaged part with intact records after it. Returns
+ * undefined unless a quorum recovery may truncate the WAL at that hole.
+ */
 export function logHoleOf({ cluster, nowMs }: PlanInput, member: MemberState): LogHole | undefined {
   const { pod, volume, workload, isRemoved } = member;
   if (!pod || !exitsWithoutData(member, nowMs) || isRemoved || isInMemory(cluster))
@@ -92,7 +95,8 @@ function restoreAdvice(input: PlanInput): Cause | undefined {
  */
 function isWithoutData(member: MemberState, nowMs: number): boolean {
   const { verdict, report, volume, workload, pod } = member;
-  // A store that differed from a quorum of other stores is never used for a recovery.
+  // During a CORRUPT alarm, `alone` means that this member's data differed from that of a quorum.
+  // Such data is never used for a recovery.
   if (exitsWithoutData(member, nowMs) || report?.store === 'alone') return true;
   // No leader has reached this learner yet.
   if (report?.isLearner && report.raftIndex === 0) return true;
@@ -106,8 +110,8 @@ function isWithoutData(member: MemberState, nowMs: number): boolean {
 }
 
 /**
- * The suggestion if no EtcdBackup can be restored. The destination may still have backups: stored
- * backups outlive their EtcdBackups, and some never had an EtcdBackup.
+ * Returns what to suggest if no EtcdBackup can be restored. The destination may still have backups:
+ * stored backups outlive their EtcdBackups, and some never had an EtcdBackup.
  */
 function withoutBackupObject(
   { cluster, settings: { advice } }: PlanInput,

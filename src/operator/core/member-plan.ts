@@ -28,7 +28,7 @@ export type VolumePlan = {
   readonly sizeRequest: string;
   /** Whether an owner reference deletes the volume together with the EtcdCluster. */
   readonly isOwned: boolean;
-  /** Set if the volume's member has peer TLS. */
+  /** True if the member that uses the volume has peer TLS. */
   readonly hasPeerTls?: true;
 };
 
@@ -81,7 +81,10 @@ export type MemberPlan = MemberTemplate &
     readonly restore?: RestoreSource | undefined;
     /** The image that runs the restore. */
     readonly restoreImage?: string | undefined;
-    /** For a restore in place: the value of `declaredNamesVariable`. */
+    /**
+     * For a restore in place: the names of the users and roles that EtcdUsers and EtcdRoles
+     * declare. The pod gets them in the variable `declaredNamesVariable`.
+     */
     readonly declaredNames?: string | undefined;
     /** Root's Secret, with which a founder enables authentication before it serves a client. */
     readonly rootSecret?: { readonly name: string; readonly key: string } | undefined;
@@ -90,17 +93,20 @@ export type MemberPlan = MemberTemplate &
     readonly volumeBytes?: number | undefined;
     /** If undefined, the server's default or the value in the options applies. */
     readonly quotaBytes?: number | undefined;
-    /** The member that leaves once this member votes. */
+    /** The member that this member replaces. It is removed once this member is a voter. */
     readonly predecessor?: string | undefined;
     /** The UID of a pod that is replaced although its template is current. */
     readonly replacedPod?: string | undefined;
-    /** A recovery token: the member forces a new cluster from its data, once per token. */
+    /**
+     * The token of a recovery from a lost quorum. The member forces a new cluster from its data,
+     * once per token.
+     */
     readonly recovery?: string | undefined;
     /**
      * The revision to which that recovery adds its bump. If undefined, it is the member's revision.
      */
     readonly bumpFrom?: number | undefined;
-    /** Whether that recovery truncates the member's log at a hole. */
+    /** Whether that recovery truncates the member's WAL at a damaged part in its middle. */
     readonly cutsLog?: boolean | undefined;
   };
 
@@ -133,11 +139,14 @@ export function plainUrl(url: string): string {
 
 /** The current TLS state of the members, and the next stage towards the spec. */
 export type TlsState = {
-  /** What every member's workload should have next; undefined: everything is plain. */
+  /** The TLS stages that every member should get next; undefined if no port is to use TLS. */
   readonly stages: MemberTls | undefined;
   /** Whether a new member gets an https peer URL. */
   readonly joinsSecured: boolean;
-  /** Without a quorum, the members whose peer port does not fit the peer URLs in the data. */
+  /**
+   * Without a quorum, the members that cannot be reached at the peer URLs in etcd's data, because
+   * those URLs use https and the port does not, or the other way round.
+   */
   readonly cutOff: readonly string[];
   /** The manifest change that reconnects such members; '' if none applies. */
   readonly advice: string;

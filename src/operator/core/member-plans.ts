@@ -78,7 +78,7 @@ function declaredNamesOf({ cluster, observed: { access } }: PlanInput) {
 
 function quotaOf({ cluster, state: { members } }: PlanInput, name: string) {
   const { volume, workload } = members.find((one) => one.name === name) ?? {};
-  // The status supplies the last known sizes when no member answers.
+  // If no member answers, the database sizes that the status last recorded are used.
   const sizes = [...members.map(({ report }) => report), ...(cluster.status?.members ?? [])];
   const dataBytes = Math.max(0, ...sizes.map((one) => one?.dbSizeInUse ?? 0));
   return volumeQuota(cluster, { volume, workload, dataBytes });

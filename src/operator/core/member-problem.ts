@@ -1,4 +1,4 @@
-/** The conditions of a member's health, in the order in which they are checked. */
+/** The checks of a member's health, in the order in which they are made. */
 
 import { reconcileLimits } from './limits.ts';
 import { deletedNodeOf } from './node-problem.ts';
@@ -60,7 +60,8 @@ export function problemOf(
   if (workload && awaitsRestart(pod, workload)) return { kind: 'AwaitsRestart' };
   if (isStopped) return { kind: 'NotRunning' };
   if (report?.isLoading === true) return { kind: 'Loading' };
-  // For NoLeader and Damaged, the checks below say more, such as whether the member follows.
+  // For the outages NoLeader and Damaged, the checks below give a more exact problem, such as
+  // whether the member follows the leader.
   if (outage && outage !== 'NoLeader' && outage !== 'Damaged') return { kind: outage };
   if (report === undefined) return silent;
   if (listed.isLearner || pod.isReady || isWronglyAlarmed(report) || member.damage !== undefined)

@@ -55,7 +55,10 @@ export function describeUnhealthy(members: readonly MemberState[]): readonly str
   return members.flatMap((one) => (isHealthy(one) ? [] : `${one.name}: ${unhealthyReason(one)}`));
 }
 
-/** Like `describeUnhealthy`, but only for problems that a missing quorum does not explain. */
+/**
+ * Returns `name: reason` for each unhealthy member whose problem is not explained by a missing
+ * quorum.
+ */
 export function describeMemberProblems({ members }: ClusterState): readonly string[] {
   return describeUnhealthy(
     members.filter(

@@ -29,7 +29,10 @@ export function membershipOf(reports: readonly MemberReport[]): Membership {
   return { kind: isConfirmed ? 'confirmed' : 'local', members, isGuessed: source === 'status' };
 }
 
-/** Metrics show the voters as well as a list does, but no learners. */
+/**
+ * Ranks a member list by its reliability. A list built from metrics has all voters but no learners,
+ * so it ranks below a confirmed list that a member has returned.
+ */
 function rankOf({ isConfirmed, source }: MemberList): number {
   if (!isConfirmed) return source === 'status' ? 0 : 1;
   return source === undefined ? 4 : source === 'metrics' ? 3 : 2;

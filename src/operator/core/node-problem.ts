@@ -74,7 +74,9 @@ function crowdingOf(input: StepInput, near: readonly ObservedNode[]): NodeProble
   return { kind: 'AntiAffinity', rival };
 }
 
-/** The suggestion for a member with a node problem, if the member cannot be replaced. */
+/**
+ * Returns what to suggest to the user for a member that has a node problem and cannot be replaced.
+ */
 export function nodeRemedy({ cluster }: StepInput, member: MemberState): Suggestion | undefined {
   const { node, rival } = member.verdict.nodeProblem ?? {};
   if (rival === undefined) return node && nodeDeletionRemedy(node);

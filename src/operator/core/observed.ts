@@ -43,8 +43,8 @@ export interface Observed extends ObservedPlacement {
   /** Volumes that an earlier cluster of this name has left, and that this cluster could adopt. */
   readonly keptVolumes: readonly KeptVolume[];
   /**
-   * How the kept volumes compare with the backups. Absent if they need no comparison, or if no
-   * later history has continued their data.
+   * How the data on `keptVolumes` compares with the stored backups. Absent if no comparison is
+   * needed, or if the backups show no later cluster that has continued this data.
    */
   readonly keptData?: KeptData | undefined;
   /** What the volumes of a withdrawn restore contain, by volume ID. Absent until they are read. */
@@ -60,7 +60,8 @@ export interface Observed extends ObservedPlacement {
    */
   readonly governedResources?: readonly string[] | undefined;
   /**
-   * Whether the limit on clusters that add a member at the same time is reached by other clusters.
+   * Whether this cluster must wait to add a member, because the maximum number of other clusters
+   * are adding one right now.
    */
   readonly isCopyHeldBack?: boolean | undefined;
   /** Each member's own report, including listed members without a workload. */
@@ -76,7 +77,7 @@ export interface Observed extends ObservedPlacement {
   readonly backups?: ObservedBackups | undefined;
   /** True until the first list of the EtcdBackups has ended, or has been refused. */
   readonly isListingBackups?: boolean;
-  /** The backup before an update, on a platform without EtcdBackups. */
+  /** The backup taken before an update under `etcd-ts up`, which has no EtcdBackups. */
   readonly updateBackup?: UpdateBackup | undefined;
   /** All EtcdBackups in the namespace, of any cluster, if the spec has a restore. */
   readonly restorable?: readonly EtcdBackup[] | undefined;
@@ -112,13 +113,13 @@ export type ObservedObject = {
 export type ObservedWorkload = {
   readonly memberName: string;
   readonly name: string;
-  /** The URLs and the template that it records, if it does. */
+  /** The member's URLs and template, if the workload records them. */
   readonly address?: MemberAddress | undefined;
   readonly template?: MemberTemplate | undefined;
   readonly uid: string;
-  /** Changes with every write; absent on a platform whose writes cannot arrive late. */
+  /** The resource version. Absent under `etcd-ts up`, where a write cannot arrive late. */
   readonly version?: string | undefined;
-  /** By the API server's clock. Absent on other platforms. */
+  /** The creation time, by the API server's clock. Absent under `etcd-ts up`. */
   readonly createdMs?: number;
   readonly ordinal: number;
   /** How the member is told to start on an empty disk (see MemberBootstrap). */
@@ -155,7 +156,7 @@ export type ObservedWorkload = {
   readonly volumeId: string;
   /** The volume size that the quota was computed for; undefined for members without a quota. */
   readonly volumeBytes?: number | undefined;
-  /** How its ports are secured; undefined: they are plain. */
+  /** The TLS stage of each of the member's ports; undefined if no port uses TLS. */
   readonly tls?: MemberTls | undefined;
   /** The confirmation code of the recovery in which this member is the survivor. */
   readonly recovery?: string | undefined;
@@ -173,7 +174,7 @@ export type ObservedPod = {
   readonly name: string;
   readonly templateHash: string;
   readonly revision: string;
-  /** How its ports are secured, where the platform records that. */
+  /** The TLS stage of each of the pod's ports, if the pod records it. */
   readonly tls?: MemberTls | undefined;
   readonly isReady: boolean;
   /** `waiting` covers everything before the process runs, `reason` says which. */
@@ -185,14 +186,14 @@ export type ObservedPod = {
   readonly message: string;
   /** The mount or other container that keeps the process from starting, or the pod unready. */
   readonly heldBy?: string;
-  /** By the API server's clock. Absent on other platforms. */
+  /** The creation time, by the API server's clock. Absent under `etcd-ts up`. */
   readonly createdMs?: number;
   /** When the pod was created; absent once its process has started. */
   readonly waitingSinceMs?: number;
   readonly restartCount: number;
   /** The last output of the process that most recently exited; '' if none has. */
   readonly lastOutput: string;
-  /** How it last ended, such as `OOMKilled (exit code 137)`; '' when it never did. */
+  /** How the process last ended, such as `OOMKilled (exit code 137)`; '' if it has never ended. */
   readonly lastEnd: string;
   /** When the process last ended, by its node's clock. */
   readonly endedMs?: number;
@@ -204,7 +205,10 @@ export type ObservedPod = {
   readonly restoreRefusal?: RestoreRefusal | undefined;
   /** What was restored before its first start; undefined until that is done. */
   readonly restored?: RestoredStatus | undefined;
-  /** The protections that the restored backup records (base/reports/protections.ts). */
+  /**
+   * The protective defaults, such as https, that the backed-up cluster started with
+   * (base/reports/protections.ts).
+   */
   readonly restoredProtections?: string | undefined;
   /**
    * Whether a restart of this pod on an empty disk would bootstrap a new cluster. That stays true
@@ -313,13 +317,17 @@ export type MemberReport = {
   readonly isLoginRefused?: boolean;
   /** Whether the report was built from public data only because a login needs a quorum. */
   readonly isProbed?: boolean;
-  /** Whether the member has users and no leader, so that its stream may not open. */
+  /**
+   * Whether the member requires a login but has no leader to grant one. The operator may then be
+   * unable to open its Failover.Observe stream.
+   */
   readonly lacksLogin?: boolean;
   /** The last log entry by the member's metrics; Go etcd does not show it. */
   readonly logEnd?: LogEnd | undefined;
   /**
    * The compacted revision, and the time of the member's last compaction, or of its start if it has
-   * not compacted since. This is read only now and then, and only from a store that is filling.
+   * not compacted since. This is read only now and then, and only from a member that has used a
+   * quarter of its quota.
    */
   readonly compaction?: { readonly revision: number; readonly sinceMs: number } | undefined;
 };

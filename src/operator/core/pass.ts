@@ -1,4 +1,8 @@
-/** Plans one pass from what the features contribute, without knowing any of them. */
+/**
+ * Plans one reconcile pass from the steps that the features contribute, without knowing any
+ * feature. An operation is a change to the members, and only one runs at a time. A sub-reconciler
+ * is work that disturbs no member, such as applying a Service, and runs beside the operation.
+ */
 
 import type { Cause } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
@@ -43,7 +47,10 @@ export type Steps = {
   readonly blocker?: Step<Cause | undefined>;
   /** If two reports set the same field, the later report wins. */
   readonly reports?: readonly Reporter[];
-  /** Whether the cluster waits for something that no watch reports, and so must not rest. */
+  /**
+   * Whether the cluster waits for something that no watch reports, and so must not switch to the
+   * long polling interval.
+   */
   readonly polls?: (input: StepInput, status: EtcdClusterStatus) => boolean;
 };
 
@@ -63,7 +70,10 @@ const stepsOf = oncePer((features: readonly Steps[]) => ({
  * The runner writes `status`, executes the batches, and runs the next pass within `requeueAfterMs`.
  */
 export type ReconcileResult = {
-  /** A batch stops at its first failure, and the next batch runs regardless. */
+  /**
+   * One list of actions for each step. A list stops at its first failed action, and the next list
+   * runs regardless.
+   */
   readonly batches: readonly (readonly Action[])[];
   readonly actions: readonly Action[];
   readonly status: EtcdClusterStatus;
@@ -131,8 +141,9 @@ function working(input: PlanInput, features: readonly Steps[]): Planned {
   const unreported = planned((one) => one.isUnreported);
   const rest = planned((one) => !one.goesFirst && !one.isUnreported);
   const ruling = arbitrate(input, planAll(requests).flat());
-  // A step with `goesFirst` holds the operation back while it acts. If the step fails, it does so
-  // only until the cluster has formed: a refused object must not keep members from being repaired.
+  // No operation acts while a step with `goesFirst` acts. If such a step fails, it holds operations
+  // back only until the cluster has formed: a refused object must not keep members from being
+  // repaired.
   const needed = first.find(
     ({ then }) => then === 'act' || (then === 'fail' && !input.state.hasFormed),
   );

@@ -1,8 +1,9 @@
 /**
- * The order of the features' steps, where it matters. Sub-reconcilers are executed in this order,
- * and the conditions name the first that acts. Among requests of the same rank
- * (operations/request.ts), the first request runs. Among blockers, the first is reported. Steps
- * with the same `order` follow the order of the features in reconcile.ts.
+ * The order of the features' steps, where it matters. Sub-reconcilers, which are the steps that
+ * disturb no member, are executed in this order, and the conditions name the first that acts. Among
+ * requests of the same rank (operations/request.ts), the first request runs. Among blockers, which
+ * name a problem that keeps a wait from ending, the first is reported. Steps with the same `order`
+ * follow the order of the features in reconcile.ts.
  */
 const precedence = [
   // The step ends an outage, or no other step can work until it is done.
@@ -11,7 +12,7 @@ const precedence = [
   'Template',
   // Data is kept or adopted before anything could delete it, or start empty in its place.
   'Data',
-  // A member on a dead node is rebuilt later than a member without data, because the node may
+  // A member on a dead node is replaced later than a member without data, because the node may
   // return.
   'Node',
   // Services and policies exist before the pods that they expose or protect.
@@ -23,8 +24,8 @@ const precedence = [
   // A pod that its scheduling gate holds back may be what the quorum lacks.
   'Pods',
   'Default',
-  // These members still serve, so they leave after the members that must go because a person has
-  // asked for it or has deleted their claim.
+  // Moves of members that still serve. They come after the removal of members that a person has
+  // asked to replace, or whose claim was deleted.
   'Leaving',
   // Volumes change slowly, and must not hide the other work in the conditions.
   'Volumes',

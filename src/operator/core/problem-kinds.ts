@@ -57,7 +57,10 @@ export type Problem = {
    * `Node` and `NotRunning` have no fixed sentence: it depends on the node and on the pod's state.
    */
   readonly kind: keyof typeof sentences | 'Node' | 'NotRunning';
-  /** The value in the sentence: a node's name, a number of entries, or a finding of damage. */
+  /**
+   * The value in the sentence: a node's name, a number of entries, or a description of damage in
+   * the database.
+   */
   readonly detail?: string | number | undefined;
 };
 

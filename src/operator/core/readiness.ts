@@ -46,7 +46,8 @@ const reportReadiness: Reporter = (input, outcome, soFar) => {
 
 const late = 'DeadlineExceeded';
 /**
- * The reasons of work during which a ready cluster stays Ready, unless its manifest has changed.
+ * While the operator works for one of these reasons, a ready cluster stays Ready, unless its
+ * manifest has changed.
  */
 const routine = [
   'Defragmenting',
@@ -59,7 +60,7 @@ const routine = [
   'Paused',
 ];
 
-/** These warn of certificates that are still valid. */
+/** These reasons of TLSReady only warn about certificates that are still valid. */
 const warnings = ['Expiring', 'RenewalFailed'];
 
 /**
@@ -82,7 +83,10 @@ function withLockout(
  */
 const blocking = ['NotPermitted', 'NameTaken', 'SecretInvalid', 'NoLogins'];
 const notFollowing = ['ReplicaStopped', 'SourceReplaced', 'SourceRemoved'];
-/** Waiting does not fix these either, unless cert-manager is about to issue another certificate. */
+/**
+ * Waiting does not fix these reasons of TLSReady either, unless cert-manager is about to issue
+ * another certificate.
+ */
 const badCertificate = [
   'SecretIncomplete',
   'KeyMismatch',
@@ -156,7 +160,8 @@ function kstatusOf(
     ];
   if (haltReasonOf(cluster) === 'Paused') return [undefined, cause];
   // No operation sets a deadline for a full store or a missing Secret, so the age of the condition
-  // decides. A fenced member is no stall, because a fence is meant to last.
+  // decides. A member that `spec.fencedMembers` has stopped does not make the cluster Stalled,
+  // because it is meant to stay stopped.
   const isIdle = outcome.then === 'continue' && before?.reason === cause.reason;
   const isLate = nowMs - Date.parse(cause.lastTransitionTime) >= reconcileLimits.phaseMsMax;
   const isStalled =

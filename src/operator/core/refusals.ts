@@ -37,7 +37,7 @@ export function withKnownRefusals(
     const message =
       `${describeAction(call)}: etcd requires authentication and rejects the operator. ` +
       'Follow the AuthReady condition';
-    // That condition has the remedy.
+    // The condition AuthReady suggests the command that fixes this.
     return { ...fail('AuthenticationOn', message), remedies: [] };
   }
   const planned = actions.flatMap((one) => (one.kind === 'emit-event' ? [] : describeAction(one)));

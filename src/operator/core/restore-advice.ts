@@ -1,4 +1,7 @@
-/** Suggests the restore that loses the least data. */
+/**
+ * Suggests the restore that loses the least data. Backups are grouped into histories. A history is
+ * one unbroken sequence of revisions, and every restore begins a new history.
+ */
 
 import { describeHistory, type HistorySummary } from '../../base/reports/history-summary.ts';
 import type { EtcdBackupSchedule } from '../api/backup/etcd-backup-schedule.ts';
@@ -78,7 +81,8 @@ export function backupsOfOwnHistory({ cluster, observed }: StepInput): readonly 
 }
 
 /**
- * Suggests seeding a replica again from its source. `discarded` names the data that is given up.
+ * Suggests copying a replica cluster's data from its source cluster again. `discarded` names the
+ * data that is given up.
  */
 export function reseedRemedy({ cluster, settings }: StepInput, discarded: string): Suggestion {
   const action = `To replace ${discarded} with a new copy of the source`;

@@ -15,7 +15,10 @@ import type {
 } from './observed.ts';
 import type { NodeProblem, Problem } from './problem-kinds.ts';
 
-/** A managed member's identity. The URLs use http here; the real scheme follows the TLS stage. */
+/**
+ * A managed member's identity. The URLs use http here; the real scheme depends on whether the port
+ * has TLS yet.
+ */
 export type MemberIdentity = MemberAddress & {
   /** Used only to order the members. */
   readonly ordinal: number;
@@ -76,13 +79,16 @@ export type MemberFacts = {
   readonly pod: ObservedPod | undefined;
   readonly view: MemberView | undefined;
   readonly report: MemberReport | undefined;
-  /** Undefined for a foreign member. */
+  /** Undefined for a member that the operator does not run, such as one added with etcdctl. */
   readonly identity: MemberIdentity | undefined;
   /** Set for a foreign member that is being taken over. */
   readonly old: ObservedOldMember | undefined;
   /** Whether a quorum no longer lists the member, so that its workload and volume are left over. */
   readonly isRemoved: boolean;
-  /** The last log entry, committed or not; undefined if neither stream nor metrics show it. */
+  /**
+   * The last log entry, committed or not; undefined if neither the member's Failover.Observe stream
+   * nor its metrics show it.
+   */
   readonly logEnd: LogEnd | undefined;
   /** The size of its file system, if its pod last reported that as nearly full. */
   readonly fullVolumeBytes: number | undefined;

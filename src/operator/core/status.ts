@@ -29,9 +29,9 @@ import type { PlanInput, Report, Reporter, StepOutcome } from './step.ts';
 import { warningStatus } from './warnings.ts';
 
 /**
- * Computes the whole status in every pass: the core's verdicts, and then each feature's report.
- * Only records that cannot be observed, such as transition times and the cluster id, are carried
- * over.
+ * Computes the whole status in every pass: the health of the members and the cluster, and then each
+ * feature's report. Only records that cannot be observed, such as transition times and the cluster
+ * id, are carried over.
  */
 export function computeStatus(
   input: PlanInput,
@@ -204,7 +204,8 @@ function notices({ cluster }: PlanInput, outcome: StepOutcome): readonly Action[
   const { metadata, status, warnings } = cluster;
   const before = conditionIn(status, 'Progressing');
   const isNewGeneration = status?.observedGeneration !== metadata.generation;
-  // A field that the API server drops adds a warning, although the generation does not change.
+  // A warning can be new although the generation has not changed, for example when the API server
+  // has dropped an unknown field.
   const found = warnings
     .filter(
       (text) => !metadata.isBeingDeleted && (isNewGeneration || !status.warnings.includes(text)),

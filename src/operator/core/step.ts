@@ -40,11 +40,11 @@ export type ReconcileSettings = {
   readonly advice: Advice;
   /** The DNS domain of Kubernetes services; the default is `cluster.local`. */
   readonly clusterDomain?: string | undefined;
-  /** Whether the pods of new clusters leave their user IDs to the platform. */
+  /** Whether the pods of new clusters leave their user IDs to Kubernetes, as OpenShift requires. */
   readonly assignedUserIds?: boolean;
   /** The requests that the members of new clusters get. */
   readonly defaultRequests?: DefaultRequests;
-  /** `defaultWaits` explains these two. */
+  /** The waiting times that `defaultWaits` in limits.ts explains. */
   readonly endpointSyncMs?: number;
   readonly secretSyncMs?: number;
   /** Where the operator's pods run; undefined outside Kubernetes. */
@@ -62,7 +62,7 @@ export type MemberAddresses = {
   clientEndpoint(cluster: EtcdCluster): string;
 };
 
-/** Builds the commands that messages suggest, for this platform. */
+/** Builds the commands that messages suggest. They differ between Kubernetes and `etcd-ts up`. */
 export type Advice = {
   annotate(cluster: EtcdCluster, key: string, value: string): string;
   removeAnnotation(cluster: EtcdCluster, key: string): string;
@@ -78,7 +78,10 @@ export type Advice = {
   describe(cluster: EtcdCluster, objects: string): string;
   /** Replaces the cluster's data with a backup's. `restoreSuggestions` chooses the flags. */
   restore(cluster: EtcdCluster, flags: readonly string[]): string;
-  /** Records in the backups' destination that histories are given up. */
+  /**
+   * Records at the backups' storage location that some lines of backups (histories) are abandoned,
+   * so that a restore of the latest backup ignores them.
+   */
   giveUp(cluster: EtcdCluster, flags: readonly string[]): string;
   /** Restores in place from `spec.bootstrap.restore`, with these fields added. */
   restoreBootstrapSource(cluster: EtcdCluster, fields: object): string;
@@ -109,7 +112,10 @@ type Failure = Cause & { readonly then: 'fail'; readonly retries?: readonly Acti
 /** `ms` is the time until the next pass. */
 type Wait = Cause & { readonly then: 'wait'; readonly ms: number; readonly isBlocked?: true };
 
-/** A sub-reconciler has no deadline in the status, so each of its waits must name when it ends. */
+/**
+ * A sub-reconciler, which is a step that disturbs no member, has no deadline in the status. So each
+ * of its waits must name when it ends.
+ */
 export type SubReconcilerOutcome = Decision | (Wait & { readonly untilMs: number });
 
 export const proceed: Decision = { then: 'continue' };
@@ -185,8 +191,8 @@ export function meetsPreconditions(input: PlanInput, ...wanted: readonly Precond
 export type Step<Result> = StepOptions & { readonly plan: (input: PlanInput) => Result };
 
 /**
- * A step without these options runs in every pass. The arbiter may still hold a request back, but
- * never a sub-reconciler.
+ * A step without these options runs in every pass. A request for an operation may still be queued
+ * (operations/arbiter.ts), but a sub-reconciler never is.
  */
 export type StepOptions = Ordered & {
   readonly during?: Lifecycle;

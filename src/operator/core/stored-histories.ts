@@ -1,6 +1,10 @@
 /**
- * What a backup destination holds. The operator never opens a destination, so it relies on the
- * reports of the pods that write there.
+ * What a backup destination (a folder, volume or bucket) holds. The operator never opens a
+ * destination, so it relies on the reports of the pods that write there.
+ *
+ * A history is one unbroken sequence of revisions, and every restore begins a new one. A history
+ * counts as given up once it has been replaced or a person has abandoned it. A site is the
+ * namespace and name of the cluster that wrote a history.
  */
 
 import type { HistorySummary } from '../../base/reports/history-summary.ts';

@@ -1,6 +1,7 @@
 /**
- * The operator supports members from 0.9 on. It may misjudge an earlier member, so it withholds the
- * steps that give data up, and suggests the upgrade. All other work goes on.
+ * The operator supports members of etcd-ts 0.9 and later. It may misjudge an older member, so it
+ * does not remove such members or recover a lost quorum with them, and suggests an upgrade. All
+ * other work goes on.
  */
 
 import type { Suggestion } from '../api/cluster/remedies.ts';
@@ -25,7 +26,11 @@ export function isUnsupportedImage(input: PlanInput, image: string): boolean {
   return reported !== undefined && releaseIn(reported) < releaseMin;
 }
 
-/** Only workloads count. A volume alone has no image, and neither has a Go member of a takeover. */
+/**
+ * Describes the members that run an unsupported image. Only members with a workload count. The
+ * operator knows no image for a member of which only the volume is left, or for a Go etcd member
+ * that is being taken over.
+ */
 const problemOf = oncePer((input: PlanInput): string | undefined => {
   const images = input.state.members.flatMap(({ workload, isRemoved }) =>
     workload && !isRemoved && isUnsupportedImage(input, workload.image) ? workload.image : [],
@@ -54,9 +59,9 @@ export function upgradeRemedy(input: PlanInput, more: object = {}): Suggestion {
 }
 
 /**
- * The failure that replaces the rebuild or removal of a member while members are unsupported. Both
- * resume once the manifest asks for the upgrade, because an update waits for a failed member to
- * leave, and replaces in-memory members.
+ * Returns the failure that is reported instead of removing a member while some members are
+ * unsupported. Removals resume once the manifest asks for the upgrade, because the upgrade needs
+ * them: an update waits for a failed member to leave, and replaces in-memory members.
  */
 export function withheldRemoval(
   input: PlanInput,

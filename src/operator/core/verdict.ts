@@ -1,4 +1,7 @@
-/** Gives each member its verdict, which all steps share. */
+/**
+ * Judges the health of each member, once per reconcile pass, for all planning steps. The result is
+ * the member's verdict: a state such as Healthy or Down, its cause, and since when it has lasted.
+ */
 
 import { defaultUpdateStrategy } from '../api/cluster/upgrades.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
@@ -72,13 +75,14 @@ function symptomOf({ observed }: StepInput, member: MemberFacts, problem?: Probl
   if (report !== undefined) return { state: 'Unready', cause };
   const mayServe = !(identity ?? member.old) || live?.isReady;
   if (mayServe) return { state: 'Unseen', cause: 'Network' };
-  // An open stream shows that the member has started, even if it missed a call and kubelet is late.
+  // A member that reports on its Failover.Observe stream has started, even if it has missed a call
+  // and kubelet has not reported the start yet.
   return { state: member.logEnd === undefined ? 'Starting' : 'Unready', cause };
 }
 
 /**
- * Adds since when the symptom has lasted. A starting member counts as hung once an update has
- * marked it as failed, or once it has been silent for too long.
+ * Adds the time at which the member's state and cause began. A starting member counts as hung once
+ * an update has marked it as failed, or once it has not answered for too long.
  */
 function withHang(
   input: StepInput,
@@ -101,7 +105,8 @@ function failureOf(pod: ObservedPod): Verdict['cause'] {
   const { container, restartCount } = pod;
   if (cannotPullImage(pod)) return 'Image';
   if (isUnschedulable(pod)) return 'Scheduling';
-  // `etcd-ts up` has no back-off state, and counts planned restarts, which end with 0.
+  // `etcd-ts up` has no CrashLoopBackOff, and its restart count includes planned restarts, which
+  // exit with 0.
   const crashes =
     container.state === 'terminated'
       ? container.exitCode !== 0 && restartCount >= reconcileLimits.restartsMax
@@ -128,9 +133,9 @@ function hasFailedUpdate(
 }
 
 /**
- * Detects a hang where no update watches the member: after a manual edit, or on a template that the
- * spec no longer has. On a template that is known to work, silence is no evidence, because a member
- * opens its port only once it has heard a leader.
+ * Detects a hung member that no update is watching, because its workload was edited by hand or has
+ * a template that the spec no longer has. On a template that is known to work, silence is no
+ * evidence, because a member opens its port only once it has heard a leader.
  */
 function isSilentTooLong(input: StepInput, member: MemberFacts, sinceMs: number): boolean {
   const { report, logEnd, workload, pod } = member;

@@ -1,7 +1,7 @@
 /**
- * Whether a member votes, and whether it has data. Both are `unknown` if the member does not
- * respond. The gate counts only a `yes` as a vote, and skips its checks only for a `no`. The
- * detection of a lost quorum counts `unknown` as alive.
+ * Decides whether a member votes, and whether it has data. Both are `unknown` if the member does
+ * not respond. The quorum checks (operations/gate.ts) count only a `yes` as a vote, and are skipped
+ * only for a `no`. The detection of a lost quorum counts `unknown` as alive.
  */
 
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
@@ -73,7 +73,7 @@ export function voteOf(
   const { name, entry, verdict, report, pod, workload } = member;
   const isVoter = entry?.isLearner === false;
   if (membership.kind === 'confirmed' && !isVoter) return 'no';
-  // A member whose store differs has no data to recover from, but it still votes.
+  // A member whose data differs from a quorum's is useless for a recovery, but it still votes.
   if ((verdict.hasData === 'no' && report?.store !== 'alone') || tls.cutOff.includes(name))
     return 'no';
   // Kubelet reports late, so an answer or an open stream outweighs the pod's status. A member that
@@ -102,8 +102,9 @@ function staysDown(member: MemberState, nowMs: number): boolean {
 }
 
 /**
- * A restart lasts until the next process answers. It is not waited for without limit: a finalizer
- * may hold the pod beyond its grace period, and a process may never answer without a leader.
+ * A restart lasts until the next process answers. The operator waits for it only for a limited
+ * time: a finalizer may hold the pod beyond its grace period, and a process may never answer
+ * without a leader.
  */
 function isRestarting({ pod, workload, verdict }: MemberState, nowMs: number): boolean {
   const isRecent = nowMs - verdict.sinceMs < reconcileLimits.startingMs;

@@ -53,7 +53,7 @@ export const awaitHealth = requester({ order: 'Health' }, (input) =>
     })),
 );
 
-/** Members that a survivor lists but that have neither a process nor a volume. */
+/** The members that a surviving member lists, but that have neither a process nor a volume. */
 function absentOf({ observed, state }: PlanInput): readonly string[] {
   const listed = reportsIn(observed).flatMap(({ memberList }) => memberList?.members ?? []);
   const names = new Set(listed.map(({ name }) => name));

@@ -4,7 +4,9 @@ import { methods } from '../../proto/generated/descriptors.ts';
 import type { ObservedStream } from '../core/observed/failover.ts';
 import type { ClientOf } from '../member-client/member-client.ts';
 
-/** A drain takes 2.5 s longer than the member's shutdown delay. */
+/**
+ * Moving the clients off a member (a drain) takes 2.5 s longer than the member's shutdown delay.
+ */
 const DRAIN_TIMEOUT_MS = 30_000;
 /** A member reports once per heartbeat. */
 const SILENT_MS = 1_500;

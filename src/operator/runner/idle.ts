@@ -6,9 +6,9 @@ import { reconcile } from '../reconcile.ts';
 import { contentHash } from '../resources/content-hash.ts';
 
 /**
- * Whether the cluster needs no pass for `restMaxMs`, given that its members report every change.
- * This plans again with the clock moved forward, so no feature has to say when its next deadline
- * is.
+ * Whether the cluster can go without a reconcile pass for `restMaxMs`, assuming that its members
+ * report every change. This plans again with the clock moved forward, so no feature has to say when
+ * its next deadline is.
  */
 export function mayIdle(
   input: StepInput,

@@ -15,9 +15,9 @@ type Parts = { readonly platform: Platform; readonly clock: Clock; readonly log:
  * Keeps a write that arrives late from disrupting a second member.
  *
  * A write that got no answer may still arrive, and so may a write of the previous Lease holder.
- * Each such write names the resourceVersion of its object. A revocation changes the objects, and so
- * their versions. After it, a late write has either landed, and the pass sees its effect, or it
- * will fail with a conflict.
+ * Each such write names the resourceVersion of its object. To revoke such writes, the operator
+ * changes the objects, and so their versions. After that revocation, a late write has either
+ * landed, and the pass sees its effect, or it will fail with a conflict.
  */
 export class LateWrites {
   readonly #parts: Parts;
@@ -33,9 +33,9 @@ export class LateWrites {
     this.#parts = parts;
     this.#doubtSinceMs = parts.platform.revokeWrites && parts.clock.monotonicMs();
     if (status !== undefined) this.#creationUntilMs = parts.clock.monotonicMs() + WRITE_MS_MAX;
-    // An operation is recorded in the status before its writes are sent. A cluster without an
-    // operation therefore postpones the revocation until its first disruption, so that a new Lease
-    // holder does not write to every cluster.
+    // An operation, such as a restart or a removal, is recorded in the status before its writes are
+    // sent. A cluster without an operation therefore postpones the revocation until its first
+    // disruption, so that a new Lease holder does not write to every cluster.
     this.#isRevocationDue = status === undefined || status.operation !== undefined;
   }
 

@@ -48,11 +48,17 @@ export type RunnerOptions = Surroundings & {
   readonly rests?: boolean;
   readonly fleet?: Fleet | undefined;
   readonly connect?: (options: ConnectionOptions) => Members;
-  /** The simulation plants faults in these, and shuffles the urgency of operations. */
+  /**
+   * The features to run. The simulation tests replace them, to inject faults and to reorder the
+   * priorities of operations.
+   */
   readonly features?: readonly Feature[] | undefined;
 };
 
-/** After actions the caches may need a moment; a plan that never settles must not spin. */
+/**
+ * The pause after a pass that has acted. The caches may need a moment, and a plan that never
+ * settles must not become a busy loop.
+ */
 const AFTER_ACTION_MS = 50;
 /** Retry intervals for a blocked cluster; watches wake the operator earlier. */
 export const BLOCKED_RETRY_MS = { passing: 1_000, lasting: 15_000 };
@@ -60,7 +66,10 @@ export const BLOCKED_RETRY_MS = { passing: 1_000, lasting: 15_000 };
 /** An action has failed, and an event has already reported the failure. */
 export class ActionError extends Error {}
 
-/** Runs one cluster on any platform: observe, reconcile, record the status, execute. */
+/**
+ * Runs one cluster on any platform (Kubernetes, or `etcd-ts up`). Each reconcile pass has four
+ * parts: observe, reconcile, record the status, execute.
+ */
 export class Runner {
   readonly #options: RunnerOptions;
   readonly #features: readonly Feature[];
@@ -145,7 +154,8 @@ export class Runner {
       const pauseMs = rests ? this.#pace.pauseMs(result, startedMs) : 0;
       const waitMs = Math.max(await this.#carryOut(result), pauseMs);
       const { stableWaitMs, freshMs, restMinMs, restMaxMs } = reconcileLimits;
-      // A pass that closely follows another pass may have reused its reads.
+      // A pass that closely follows another pass may have reused that pass's reads of passwords and
+      // users.
       const isSettled = waitMs === stableWaitMs && startedMs - this.#passedMs >= freshMs;
       const isStable =
         rests && isSettled && connections.isStable && !this.#io.some((io) => io.isBehind?.());

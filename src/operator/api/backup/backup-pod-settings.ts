@@ -3,7 +3,10 @@ import { kubernetesObject, kubernetesTypes } from '../kubernetes-types.ts';
 import { containerResources, podAdditionFields, podMetadata } from '../pod-fields.ts';
 import { omitUndefined, type Parsed } from '../schema.ts';
 
-/** How a pod that saves, streams or restores runs. Fields that are not given are absent. */
+/**
+ * The settings of a pod that saves a backup, backs up continuously or restores. Fields that are not
+ * given are absent.
+ */
 export type BackupPodSettings = Parsed<z.ZodObject<ReturnType<typeof podSettingFields>>>;
 
 /** `standard` is a sentence about the default, which is appended to the descriptions. */

@@ -87,7 +87,7 @@ export const backupRunFields = {
   ...podSettingFields(),
 };
 
-/** Stands in for a run that does not fit the schema, and is therefore never started. */
+/** Stands in for backup settings that do not fit the schema. No backup is ever started with it. */
 export const placeholderRun = { destination: {} };
 
 export function backupRunOf(fields: Parsed<z.ZodObject<typeof backupRunFields>>) {

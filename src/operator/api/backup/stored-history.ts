@@ -1,6 +1,10 @@
 import { flag, integer, list, reported, text } from '../schema.ts';
 
-/** The status field that holds the entries of base/reports/history-summary.ts. */
+/**
+ * The status field that lists the histories at a backup destination
+ * (base/reports/history-summary.ts). A history is one unbroken sequence of revisions, and every
+ * restore begins a new one.
+ */
 export const storedHistories = list(
   'The histories at the destination, oldest first and at most eight.',
   reported('', {

@@ -1,7 +1,7 @@
 /** The connected clients that a change would cut off. */
 import { list, openEnum, type Parsed, reported, text, time } from '../schema.ts';
 
-/** The most urgent comes first. */
+/** The reasons why a client is at risk, the most urgent first. */
 export const clientRisks = [
   'Plaintext',
   'TLS',

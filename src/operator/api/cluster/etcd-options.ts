@@ -24,7 +24,10 @@ const freeSecurity = [
   'tls-min-version',
   'tls-max-version',
 ];
-/** Flags for a member's data and identity, and those that reconcile steps rely on. */
+/**
+ * Flags that only the operator may set: they define a member's data and identity, or the operator
+ * relies on their values.
+ */
 const owned = ['name', 'data-dir', 'wal-dir', 'max-learners'];
 /** These flags are not in the flag table. `--config-file` is read before all other flags. */
 const ownedFiles = ['config-file', 'prefix-quota-file'];

@@ -185,8 +185,8 @@ export function compactionOptions(spec: Compacting): readonly string[] {
 
 /**
  * Turns `spec.maintenance.compaction` into server flags, so that changing it is an update like any
- * other: it has a canary, waits for a window and can be rolled back. These flags come last, so they
- * override the same flags in `spec.etcdOptions`.
+ * other: it is tried on one member first, waits for a maintenance window and can be rolled back.
+ * These flags come last, so they override the same flags in `spec.etcdOptions`.
  */
 export function withCompactionOptions<T extends Compacting>(spec: T): T {
   return { ...spec, etcdOptions: [...spec.etcdOptions, ...compactionOptions(spec)] };

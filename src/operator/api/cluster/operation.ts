@@ -1,4 +1,7 @@
-/** The status of the operations on a cluster's members. core/operations/ acts on it. */
+/**
+ * The status of operations, which are changes to a cluster's members, such as scaling or a restart.
+ * core/operations/ acts on this status.
+ */
 import { list, openEnum, type Parsed, reported, text, time } from '../schema.ts';
 
 const operation = (description: string) =>

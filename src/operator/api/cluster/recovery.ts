@@ -20,7 +20,7 @@ import {
  * data.
  */
 export const recoverAnnotation = 'etcd-ts.dev/recover-quorum';
-/** The token needs this ending if a backup has writes that the survivor lacks. */
+/** The token needs this ending if a backup has writes that the surviving member lacks. */
 export const olderCopySuffix = '-older';
 /** A user sets this annotation to the same token, to acknowledge the possible data loss. */
 export const acceptLossAnnotation = 'etcd-ts.dev/accept-data-loss';

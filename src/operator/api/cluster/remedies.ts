@@ -1,4 +1,6 @@
-/** The commands that the status suggests when the operator cannot fix a cluster itself. */
+/**
+ * Remedies: the commands that the status suggests when the operator cannot fix a cluster itself.
+ */
 import { list, type Parsed, reported, text } from '../schema.ts';
 
 const remedy = reported('', {

@@ -1,4 +1,7 @@
-/** `spec.replica`: a cluster that is a live copy of another etcd, until it is promoted. */
+/**
+ * `spec.replica`: a cluster that is a live copy of another etcd, its source, until it is promoted.
+ * To reseed a replica is to discard its data and copy the source again.
+ */
 import { podSettingFields, podSettingsOf } from '../backup/backup-pod-settings.ts';
 import {
   blankable,

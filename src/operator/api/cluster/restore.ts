@@ -32,7 +32,10 @@ export type RestoreSource = {
   readonly place: BackupDestination | LocalFolder | NamedBackup | SeedPlace;
   /** A name from `etcd-ts backup list`; if undefined, the restore point chooses the backup. */
   readonly name: string | undefined;
-  /** Which history to take, and how far to replay its changes. */
+  /**
+   * Which history to restore, and how far to replay its changes. A history is one unbroken sequence
+   * of revisions in the backups, and every restore begins a new one.
+   */
   readonly point?: RestorePoint;
   /** Only the keys with this prefix are restored. An in-place restore never has a prefix. */
   readonly keyPrefix?: string;
@@ -43,7 +46,10 @@ export type RestoreSource = {
    */
   readonly pod?: BackupPodSettings;
   readonly timeoutSeconds?: number;
-  /** Set by the operator. The revision bump counts from at least this revision. */
+  /**
+   * Set by the operator. A restore adds a large number to the revision (the bump), and counts from
+   * at least this revision.
+   */
   readonly bumpFrom?: number;
   /** Set by the operator if the cluster has the annotation `start-empty` (see below). */
   readonly allowsEmpty?: true;
@@ -75,12 +81,12 @@ type RestorePoint = {
 };
 
 /**
- * The source of a replica. A replica's first copy (its seed) is loaded in the same way as a backup,
- * except that the revision is not bumped.
+ * The cluster that a replica cluster is a live copy of. A replica's first copy (its seed) is loaded
+ * in the same way as a backup, except that the revision is not bumped.
  */
 export type SeedPlace = {
   readonly source: ReplicaSource;
-  /** In a reseed, the ID of the cluster that is stopped and replaced. */
+  /** If an existing replica is seeded again, the ID of the cluster that is stopped and replaced. */
   readonly replaces?: string;
   /**
    * Set if the manifest does not enable authentication, so that the operator would have no login.
@@ -120,7 +126,10 @@ const historyPattern = /^[0-9a-f]{8}$/;
 const keyPrefixPattern = '^[^\\x00-\\x1f]+$';
 const timeoutHoursDefault = 2;
 
-/** The time limit for the trial restore. The real restore gets the same time again. */
+/**
+ * The time limit for the trial restore, which tests the backup in temporary space. The real restore
+ * gets the same time again.
+ */
 export function restoreTimeoutSeconds({ timeoutSeconds }: RestoreSource): number {
   return timeoutSeconds ?? timeoutHoursDefault * 3_600;
 }

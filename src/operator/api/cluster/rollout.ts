@@ -95,9 +95,9 @@ const flagPattern = (names: readonly string[]): string =>
   `^--(${experimentalPrefix})?(${names.join('|')})`;
 
 /**
- * The list is validated as a whole, and only when it changes. A cluster with an option that
- * predates its rule can still be scaled and updated, but must drop that option with the next change
- * of the list.
+ * The list is validated as a whole, and only when it changes. A cluster with an option that was
+ * stored before a rule forbade it can still be scaled and updated, but must drop that option with
+ * the next change of the list.
  */
 const etcdOptions = checked(
   list(

@@ -17,7 +17,7 @@ import {
   withRules,
 } from '../schema.ts';
 
-/** A new value tries a failed update again. */
+/** Setting this annotation to a new value makes the operator try a failed update again. */
 export const retryAnnotation = 'etcd-ts.dev/retry-update';
 
 const backup = withRules(

@@ -1,4 +1,7 @@
-/** What the status warns of. The table also generates docs/reference/warnings.md. */
+/**
+ * The warnings that an EtcdCluster's status can have. docs/reference/warnings.md is generated from
+ * the table in this file.
+ */
 import { list, reported, text, texts } from '../schema.ts';
 import type { Suggestion } from './remedies.ts';
 

@@ -8,7 +8,8 @@ export type RefusedWrite = {
 };
 
 /**
- * How long the operator does not retry a refused object, so that it does not hold up the members.
+ * How long the operator does not retry a refused object, so that the object does not hold up the
+ * work on the members.
  */
 const refusalRestMs = 15_000;
 

@@ -38,11 +38,11 @@ export type FailoverReport = {
   readonly clients?: ClientSummary;
   /** The size of the member's file system, if it is nearly full. */
   readonly fullVolumeBytes?: number;
-  /** Why the member cannot serve. */
+  /** Why the member cannot serve clients, by its own diagnosis. */
   readonly outage?: OutageCause;
   /** What the member has found damaged in its store. The text has passed `findingText`. */
   readonly damage?: string;
-  /** Whether the member's data is that of a replica. */
+  /** Whether the member belongs to a replica cluster, which is a live copy of another cluster. */
   readonly isReplica?: true;
   /** When the report was last known to hold; same clock as `nowMs`. */
   readonly receivedMs: number;
@@ -51,8 +51,8 @@ export type FailoverReport = {
 const FINDING_CHARS_MAX = 300;
 
 /**
- * Shortens a finding and makes it printable. A finding may quote a client's key, and it goes into
- * the status, events and a metric's label.
+ * Shortens a member's description of damage, and makes it printable. The text may quote a client's
+ * key, and it goes into the status, events and a metric's label.
  */
 export function findingText(said: string): string {
   return shortened(printable(shortened(said, FINDING_CHARS_MAX)), FINDING_CHARS_MAX);

@@ -5,7 +5,10 @@ export type ObservedPlacement = {
   readonly deletedClaims?: readonly DeletedClaim[] | undefined;
   /** All nodes, by name; undefined where they may not be read. No node then counts as failed. */
   readonly nodes?: ReadonlyMap<string, ObservedNode> | undefined;
-  /** By volume id, the nodes that can reach it; no terms means all. A missing entry is unknown. */
+  /**
+   * The node affinity of each volume, by volume id. An empty list of terms means that every node
+   * can reach the volume. For a volume without an entry, the affinity is unknown.
+   */
   readonly volumeAffinities?: ReadonlyMap<string, readonly V1NodeSelectorTerm[]> | undefined;
   /**
    * Whether the operator may read the nodes or a PersistentVolume, but no read has succeeded yet.

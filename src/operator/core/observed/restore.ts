@@ -30,7 +30,11 @@ export type VolumeReading =
   | { readonly kind: 'data' | 'empty' }
   | { readonly kind: 'unreadable'; readonly why: string };
 
-/** How the data on kept volumes compares with the destination of `spec.bootstrap.restore`. */
+/**
+ * How the data on the volumes that an earlier cluster has left compares with the backups that
+ * `spec.bootstrap.restore` points to. `continued` means that those backups include a later cluster,
+ * the `successor`, which was restored from this data.
+ */
 export type KeptData =
   | { readonly kind: 'reading' }
   | { readonly kind: 'unknown'; readonly why: string }
@@ -84,7 +88,11 @@ export function readRestored(text: string | undefined): RestoredStatus | undefin
   return beganEmpty ? undefined : { ...omitUndefined(rest), clusterID: clusterId };
 }
 
-/** Reads the protections from the same result. The status does not keep them. */
+/**
+ * Reads the protective defaults of the backed-up cluster, such as https
+ * (base/reports/protections.ts), from the content of `--result-file`. The status does not keep
+ * them.
+ */
 export function readRestoredProtections(text: string | undefined): string | undefined {
   return maybeProtections((maybeJson(text) as { protections?: unknown } | undefined)?.protections);
 }

@@ -9,7 +9,9 @@ export type ObservedVolume = {
   readonly isRetained: boolean;
   /** When a retained volume expires; undefined if it is kept until a user deletes it. */
   readonly keptUntilMs?: number;
-  /** The finding of damage because of which the volume is retained. */
+  /**
+   * The damage that the member found in its database, if the volume is retained for that reason.
+   */
   readonly damage?: string;
   /** Whether the volume is deleted with the cluster; undefined unless it is a claim. */
   readonly isOwned: boolean | undefined;
@@ -34,7 +36,10 @@ export type ObservedVolume = {
   readonly added?: string;
   /** Whether a claim records that its member has peer TLS; absent for other volumes. */
   readonly hasPeerTls?: boolean | undefined;
-  /** A claim's record of base/reports/protections.ts, '' for none; absent for other volumes. */
+  /**
+   * The protective defaults, such as https, that the claim records (base/reports/protections.ts);
+   * '' if it records none. Absent for a volume that is not a claim.
+   */
   readonly protections?: string | undefined;
   /** Whether the operator has expanded the volume. */
   readonly hasGrown?: boolean | undefined;
@@ -47,7 +52,10 @@ export type ObservedVolume = {
   readonly attributesClassName?: string | undefined;
   /** The driver's progress in applying that class; undefined once the volume has the class. */
   readonly modification?: string | undefined;
-  /** Set while the claim has never had a volume: the classes that the manifest named. */
+  /**
+   * The storage class and the attributes class that the manifest named. Set only while the claim
+   * has never been bound to a volume.
+   */
   readonly awaits?:
     | { readonly className: string | undefined; readonly attributesClassName?: string }
     | undefined;

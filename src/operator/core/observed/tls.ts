@@ -4,7 +4,10 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 export type ObservedTls = {
   readonly users?: UserCertificates;
   readonly secrets: readonly ObservedSecret[];
-  /** The cluster's Certificates; undefined: cert-manager is not installed, or not asked. */
+  /**
+   * The cluster's cert-manager Certificates. Undefined if cert-manager is not installed, or if the
+   * operator has not looked for them.
+   */
   readonly managed: readonly KubernetesObject[] | undefined;
   /** The errors of recently failed Secret writes, by name. */
   readonly unwritten?: ReadonlyMap<string, string>;

@@ -8,8 +8,8 @@ export type UpdateBackup = {
 };
 
 /**
- * The update that the manifest asks for. While the update is held back, the pass sees the last good
- * spec instead.
+ * The update that the manifest asks for. While the update is held back, the reconcile pass sees the
+ * last good settings instead: those with which all members were last healthy.
  */
 export type RequestedUpdate = {
   /** The manifest's own spec, also while the pass has the last good settings in its place. */

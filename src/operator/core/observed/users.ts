@@ -50,7 +50,7 @@ export type FoundAccess = {
   /** Roles by user. */
   readonly users: ReadonlyMap<string, readonly string[]>;
   readonly roles: ReadonlyMap<string, readonly Permission[]>;
-  /** Only for the users with which a login was tried. */
+  /** Whether each user has a password. It has entries only for users as which a login was tried. */
   readonly hasPassword?: ReadonlyMap<string, boolean>;
 };
 
@@ -90,7 +90,7 @@ type Mutation =
       readonly role: string;
       readonly permission: Permission;
     }
-  /** `secret` undefined: a user without a password, known by its certificate. */
+  /** If `secret` is undefined, the user has no password and is identified by its certificate. */
   | { readonly do: 'add-user'; readonly user: string; readonly secret: SecretSource | undefined }
   | { readonly do: 'delete-user'; readonly user: string }
   | { readonly do: 'set-password'; readonly user: string; readonly secret: SecretSource }

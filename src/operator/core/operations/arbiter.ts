@@ -1,4 +1,8 @@
-/** Selects the one operation that runs now, and tracks the status and deadline of each. */
+/**
+ * Selects the one operation that runs now, and tracks the status and deadline of each. An operation
+ * is a change to the members, such as scaling, a rolling update or a replacement. Features request
+ * operations in every reconcile pass (request.ts).
+ */
 
 import type { Operation } from '../../api/cluster/operation.ts';
 import { formatRemedy, type Remedy } from '../../api/cluster/remedies.ts';
@@ -30,7 +34,7 @@ export type ArbiterResult = {
   readonly outcome: StepOutcome;
   readonly operation?: Operation | undefined;
   readonly queuedOperations?: readonly Operation[] | undefined;
-  /** The remedies, if the operation is overdue. */
+  /** The commands to suggest to the user, if the operation has missed its deadline. */
   readonly remedies?: readonly Remedy[] | undefined;
   readonly events: readonly Action[];
 };
@@ -48,10 +52,10 @@ const placeOf = ({ kind, rank = kind }: OperationRequest) => ranks.indexOf(rank)
 /**
  * Runs the most urgent request that can make progress. A request that is blocked, refused or
  * overdue yields to the next request, which may unblock it. Any order is safe, because every
- * operation passes the quorum gate.
+ * operation passes the quorum checks in gate.ts.
  */
 export function arbitrate(input: PlanInput, asked: readonly OperationRequest[]): ArbiterResult {
-  // A fence keeps every other operation off its member.
+  // A member that is stopped by `spec.fencedMembers` gets no other operation.
   const entries = asked
     .filter(({ kind, member }) => kind === 'Fence' || !isFenced(asked, member))
     .map((request) => entryOf(input, request));
@@ -76,8 +80,8 @@ function isOverdue({ nowMs }: PlanInput, { deadlineMs }: Entry): boolean {
 }
 
 /**
- * An optional move is dropped if its new member does not join in time. That learner is then
- * surplus, and scaling removes it.
+ * An optional move of a member, such as to a better zone, is dropped if the new member does not
+ * join in time. That learner is then surplus, and scaling removes it.
  */
 function isAbandoned(input: PlanInput, entry: Entry): boolean {
   if (entry.undoAtMs === undefined || entry.phase !== 'Joining') return false;
@@ -90,7 +94,8 @@ function undoneEvent({ kind, member, outcome }: Entry): Action {
 }
 
 /**
- * Whether the operation begins only in a maintenance window, or only while the cluster is at rest.
+ * Whether the operation begins only in a maintenance window, or only while all members are healthy
+ * and nothing else is requested.
  */
 function canWait(entry: Entry): boolean {
   return Boolean(entry.window) || (ruleOf(entry).needsRest === true && !entry.isBegun);
@@ -134,7 +139,7 @@ function contenders(input: PlanInput, due: readonly Entry[]): readonly Entry[] {
 
 /**
  * A member that is about to leave is not restarted, unless its old template may be what keeps its
- * successor from being scheduled.
+ * replacement from being scheduled.
  */
 function restartsLeavingMember({ state }: PlanInput, entry: Entry, due: readonly Entry[]): boolean {
   if (entry.kind !== 'Update' || entry.phase !== 'Starting') return false;

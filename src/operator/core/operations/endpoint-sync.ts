@@ -1,6 +1,6 @@
 /**
  * A client that syncs its endpoints (`AutoSyncInterval` in Go) replaces the Service by the voters'
- * URLs. If all of those leave between two syncs, it never finds the cluster again.
+ * URLs. If all those voters leave between two syncs, the client never finds the cluster again.
  */
 
 import { isoSeconds } from '../../api/conditions.ts';

@@ -42,7 +42,7 @@ export type Exemption =
   /** The takeover is finished, and the pod of an old member is left over. */
   | 'TakenOver';
 
-/** `others` are the voters without the member. */
+/** The change being checked. `others` are all voters except `member`. */
 type Case = {
   readonly input: PlanInput;
   readonly member: MemberState;
@@ -114,9 +114,9 @@ export function nonVotingPermit(member: MemberState): Permit | undefined {
 }
 
 /**
- * The permit for a restart that the StatefulSet controller has seen but not carried out. It covers
- * only an unready pod. A controller that leaves a ready, outdated pod alone is not working, and
- * would not create the next pod either.
+ * Returns the permit to delete a pod that the StatefulSet controller should have replaced, but has
+ * not. Only an unready pod gets this permit. If the controller leaves a ready, outdated pod alone,
+ * the controller is not working, and would not create the next pod either.
  */
 export function pendingRestartPermit({ pod, workload }: MemberState): Permit | undefined {
   if (!pod || !workload || pod.isReady) return undefined;
@@ -176,7 +176,8 @@ function learnerHasProvedTemplate(restart: Case): string | undefined {
  * Whether the voter may restart without waiting for a learner whose problem is not the template.
  */
 function mayOvertake({ input, member, others }: Case, learner: MemberState): boolean {
-  // A guessed list may lack the learner's promotion, and the restart would take a second vote.
+  // A guessed list comes from the status, so it may show as a learner a member that already votes.
+  // The restart would then leave two voters down.
   if (input.state.membership.isGuessed) return false;
   const { cause } = learner.verdict;
   const canBeSpared = others.length >= 2;
@@ -213,11 +214,12 @@ function quorumSurvivesStop({ member, others }: Case): string | undefined {
 }
 
 /**
- * A serving voter does not leave while another voter is unhealthy, which may have to leave instead.
+ * A serving voter is not removed while another voter is unhealthy, because the unhealthy voter may
+ * have to be removed instead.
  */
 function noFailedVoterStays({ member, others }: Case): string | undefined {
   if (member.isLearner || !isServing(member)) return undefined;
-  // Damaged voters would wait for each other.
+  // A damaged voter does not wait for another damaged voter, or neither could ever leave.
   const ill = others.find((one) => !isHealthy(one) && !(isOnlyDamaged(one) && member.damage));
   return ill && `waiting for ${ill.name} before removing a member`;
 }
@@ -236,7 +238,7 @@ function undamagedCopyStays({ member, others }: Case): string | undefined {
 function quorumSurvivesRemoval({ member, others }: Case): string | undefined {
   if (member.isLearner) return undefined;
   // A voter whose store differs from the others still votes. Unless that vote counts, a lost member
-  // could never be removed beside it.
+  // could never be removed while such a voter exists.
   const differing = others.filter(
     ({ verdict }) => verdict.votes === 'yes' && verdict.hasData !== 'yes',
   );
@@ -253,7 +255,7 @@ export function isUnreadyBySidecar({ verdict: { state, cause }, report }: Member
 /**
  * Counts the votes on which a change may rely. A voter that lags or is unready does vote, but does
  * not count. A damaged voter counts. Otherwise two damaged voters could never be rebuilt from one
- * undamaged voter, and a lost voter could never be removed beside a damaged voter.
+ * undamaged voter, and a lost voter could never be removed while another voter is damaged.
  */
 function reliableVotes(members: readonly MemberState[]): number {
   const voting = members.filter(({ verdict }) => verdict.votes === 'yes');

@@ -1,4 +1,7 @@
-/** The phases that operations are made of. Each change of a member passes the gate here. */
+/**
+ * The building blocks of operations such as scaling and replacement: adding, promoting, stopping
+ * and removing a member. Each change first passes the gate, the quorum checks in gate.ts.
+ */
 
 import type { Reason } from '../../api/reasons.ts';
 import { type Action, event, type Permit, workloadNamed } from '../action.ts';
@@ -195,7 +198,8 @@ function catchUp(input: PlanInput, learner: MemberState, predecessor?: string): 
     const wait = isUpdated && verdict.cause === undefined && !learner.damage ? waitFor : blockedBy;
     return wait('PromotingMember', `learner ${withReason(learner)}`);
   }
-  // Only the learner's stream would report damage in its store.
+  // A learner reports damage in its database only on its Failover.Observe stream, so that stream
+  // must be connected before the learner is promoted.
   const stream = input.observed.streams.find(({ memberName }) => memberName === name);
   if (stream && (stream.state.kind !== 'connected' || stream.podUid !== learner.pod?.uid))
     return waitFor('PromotingMember', `learner ${name} has not reported on its store yet`);

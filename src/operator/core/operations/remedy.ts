@@ -1,4 +1,7 @@
-/** The commands that the status suggests when an operation fails or misses its deadline. */
+/**
+ * Remedies: the commands that the status suggests to the user when a change to the members (an
+ * operation) fails or misses its deadline.
+ */
 
 import { formatRemedy, type Remedy, type Suggestion } from '../../api/cluster/remedies.ts';
 import { restoreRequest } from '../../api/cluster/restore.ts';
@@ -67,8 +70,8 @@ export function withdrawalRemedy(
 }
 
 /**
- * Returns the remedies of a stall. A stall without its own remedies means that the spec, or an
- * object made from it, was refused.
+ * Returns the remedies for the cause of the condition Stalled. A cause without its own remedies
+ * means that the spec, or an object made from the spec, was refused.
  */
 export function remediesOf(
   { cluster, settings }: Pick<StepInput, 'cluster' | 'settings'>,
@@ -144,10 +147,10 @@ function lastResort({ cluster, state, settings: { advice } }: PlanInput): Sugges
 }
 
 /**
- * The remedies that are shown before the deadline, because waiting adds no memory or disk space, a
- * node's drain may be permanent, and an outage is too costly. Two cases do wait for the deadline:
- * an old member of a takeover, which can only be abandoned, and a crash or hang that the missing
- * quorum may have caused.
+ * Returns the remedies that are shown even before the deadline. Waiting does not help a member that
+ * lacks memory or disk space, a node may have been drained for good, and an outage costs too much
+ * to wait. Two cases do wait for the deadline: an old member of a takeover, which can only be
+ * abandoned, and a crash or hang that the missing quorum may have caused.
  */
 export function urgentRemedies(input: PlanInput): readonly Remedy[] {
   const { state } = input;

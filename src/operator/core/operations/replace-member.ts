@@ -1,4 +1,7 @@
-/** The two ways to replace a member: add first, or remove first. Both need a quorum. */
+/**
+ * The two ways to replace a member: add first, or remove first. Both need a quorum. The new member
+ * is called the successor, and the member that it replaces the predecessor.
+ */
 
 import { defaultRecovery } from '../../api/cluster/recovery.ts';
 import { type Action, event, volumeNamed } from '../action.ts';

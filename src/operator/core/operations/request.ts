@@ -1,4 +1,7 @@
-/** The requests that features make for operations, and their priorities. */
+/**
+ * The requests that features make for operations, and their priorities. An operation is one change
+ * to the members, such as a restart or a replacement. Only one runs at a time (arbiter.ts).
+ */
 
 import type { Operation, OperationKind, OperationPhase } from '../../api/cluster/operation.ts';
 import type { Suggestion } from '../../api/cluster/remedies.ts';
@@ -10,7 +13,7 @@ type Rule = {
   /**
    * What happens to a less urgent operation that has already begun:
    * - `finishes`: that operation finishes first.
-   * - `resumes`: it goes to the queue, and later continues with the same successor.
+   * - `resumes`: it goes to the queue, and later continues with the same new member.
    * - `ends`: it is dropped, because its members are replaced.
    */
   readonly begun: 'finishes' | 'resumes' | 'ends';
@@ -77,7 +80,10 @@ export type OperationRequest = Subject &
      * stall the cluster.
      */
     readonly undoAtMs?: number | undefined;
-    /** The remedy after the deadline, if the feature knows more than the members' problems show. */
+    /**
+     * What to suggest to the user after the deadline. A feature sets this if it knows a better
+     * remedy than the one that follows from the members' problems.
+     */
     readonly remedy?: Suggestion | undefined;
     /** How a person withdraws the request. */
     readonly withdrawal?: Suggestion | undefined;

@@ -40,9 +40,9 @@ export function sizeRequests(
   if (learner && !isExchanging) return shrink(learner, `the cluster needs only ${size}`);
   if (count === size) return [];
   const free = own.filter(({ name }) => !isFenced(others, name)).toReversed();
-  // During a replacement, that operation chooses the member to remove, and waits until all other
-  // members are healthy. So a member that is down is removed instead, unless a new member would
-  // have the same problem.
+  // Chooses the member to remove. A replacement in progress chooses that member itself, but waits
+  // until all other members are healthy. So a member that is down is removed here instead, unless a
+  // new member would have the same problem.
   const surplus =
     free.find((one) => isDown(input, one) && !(isExchanging && mayNeedNewTemplate(one))) ??
     (isExchanging

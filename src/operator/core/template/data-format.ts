@@ -55,8 +55,8 @@ export function refusesData({ workload, pod, report }: MemberState): boolean {
 type DataImage = Omit<NonNullable<EtcdClusterStatus['dataImages']>[number], 'volume'>;
 
 /**
- * Tracks which image may have written to the member's volume. A pod may start and vanish between
- * two passes, so a workload's image counts as soon as it is set.
+ * Returns the image that may have written to the member's volume. A pod may start and vanish
+ * between two passes, so a workload's image counts as soon as it is set.
  *
  * The image is marked as unstarted if the image itself may be the mistake: the first pod cannot
  * pull it, or the pod is refused and no other member has run the image. That makes it likely that

@@ -31,7 +31,10 @@ export function requestsForStatus(input: StepInput): DefaultRequests | undefined
   return defaultRequestsOf(input) ?? (recordedRequests(input) && {});
 }
 
-/** Whether the platform has to observe `governedResources` for this pass. */
+/**
+ * Whether this reconcile pass needs `governedResources`: the resources that the namespace's
+ * LimitRanges and ResourceQuotas govern.
+ */
 export function dependsOnPolicies(seen: Seen): boolean {
   const isRefused = seen.observed.workloads.some(({ refusal }) => refusal !== undefined);
   return isNew(seen) || (isRefused && Object.keys(recordedRequests(seen) ?? {}).length > 0);

@@ -3,8 +3,8 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 
 /**
  * Chooses the members' image. Members keep an unsupported release that they already run, and a
- * failed upgrade returns to it, but such a release never replaces another image. A replica never
- * gets an image that is too old to know its role.
+ * failed upgrade returns to it, but such a release never replaces another image. A replica, which
+ * is a live copy of another cluster, never gets an image from before replicas existed.
  */
 export function memberImage(
   cluster: EtcdCluster,
@@ -13,8 +13,9 @@ export function memberImage(
 ): string {
   const asked = askedImage(cluster, defaultImage, present);
   if (!hasUnsupportedTag(asked, defaultImage)) return asked;
-  // No member runs during a new seed, so the last good image counts as the running image. An image
-  // that is refused must not cause an update.
+  // No member runs while a replica cluster copies its source again. The last image with which all
+  // members were healthy then counts as the running image, because an image that is refused must
+  // not cause an update.
   const good = cluster.status?.lastGoodTemplate?.image;
   const kept = present ?? good;
   const chosen = asked === good ? asked : (kept ?? asked);

@@ -1,4 +1,7 @@
-/** The last template with which all members were healthy. */
+/**
+ * The last good template: the image, options and pod settings with which all members were last
+ * healthy. A failed update is rolled back to it.
+ */
 
 import type { UpdateStatus } from '../../api/cluster/upgrades.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';

@@ -33,7 +33,9 @@ export function reportedRelease(
   return oldest ?? recordedRelease(input.cluster, image);
 }
 
-/** The release that the status has recorded, for the times when no stream is open. */
+/**
+ * The release that the status has recorded for the image. It is used while no member is reporting.
+ */
 function recordedRelease({ status }: EtcdCluster, image: string): string | undefined {
   return status?.lastGoodTemplate?.image === image ? status.lastGoodTemplate.release : undefined;
 }

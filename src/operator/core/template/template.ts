@@ -47,8 +47,8 @@ function lastRestart({ cluster, observed }: StepInput): string | undefined {
 }
 
 /**
- * Whether the platform assigns the user IDs. A cluster that has run keeps its setting, because its
- * files belong to those IDs.
+ * Whether Kubernetes assigns the user IDs, as OpenShift does. A cluster that has run keeps its
+ * setting, because its files belong to those IDs.
  */
 function hasAssignedIds({ cluster, observed: { workloads }, settings }: StepInput): boolean {
   const hasRun =

@@ -13,10 +13,10 @@ import type { StepInput } from '../step.ts';
 import { lastGoodOf } from './last-good.ts';
 
 /**
- * Computes the next TLS stage. A port changes in three steps that keep all members connected:
- * every member accepts both plain and TLS connections, the peer URLs change, and then only the
- * wanted kind is accepted. The stage is derived from the workloads and the member list, so a
- * restarted operator or a reverted spec continues from there.
+ * Computes the next TLS stage of each port: `plain`, `both` or `tls`. A port changes in three steps
+ * that keep all members connected: every member accepts both plain and TLS connections, the peer
+ * URLs change, and then only the wanted kind is accepted. The stage is derived from the workloads
+ * and the member list, so a restarted operator or a reverted spec continues from there.
  *
  * Where the spec asks for TLS, a port accepts plain connections only on evidence that it did so
  * until now: the members' pods, or the peer URLs in their data. Without evidence it is TLS only.
@@ -43,7 +43,8 @@ export function tlsStateOf(
   // The peer port stays at `both` until the last TLS-only port has opened, even if the spec asks
   // for no TLS.
   const opensPeerPort = next !== 'plain' && needsPlainPeers(input, urls, lacksQuorum);
-  // An older copy of a workload may be plain although the peer URLs have not changed yet.
+  // A workload that was restored from an older copy may have no TLS, although etcd's peer URLs are
+  // still https.
   const keepsCertificates =
     next === 'plain' && hasOwnUrl(input, urls ?? [], 'tls') && hasCertificates(input, 'peer');
   const peer = opensPeerPort || keepsCertificates ? 'both' : next;
@@ -125,8 +126,8 @@ function stageOf(
   const goal = wantedStage(input.cluster, port);
   const stages = stagesOf(input, port);
   if (stages.size === 0) return hasFormed ? stageWithoutWorkloads(input, port, goal) : goal;
-  // An older copy of a workload must not reopen a port to plain text once any member or pod has
-  // made it TLS only.
+  // A workload that was restored from an older copy must not reopen a port to plain text once any
+  // member or pod has made it TLS only.
   const pods = input.observed.pods.filter(isKept);
   const isClosed = stages.has('tls') || pods.some((pod) => stageNow(pod, port) === 'tls');
   if (goal === 'tls' && hasFormed && isClosed) return goal;
@@ -233,7 +234,10 @@ function hasOwnUrl(input: StepInput, urls: readonly string[], scheme: Goal): boo
   return urls.filter(hasScheme(scheme)).some(isOwn);
 }
 
-/** The peer URLs in one member's data. A list that the operator has built does not count. */
+/**
+ * The peer URLs in one member's data. A member list that the operator has built from metrics or
+ * from the status does not count.
+ */
 function storedPeerUrls(view: MemberView): readonly string[] {
   if (view.kind === 'unreachable') return view.peerUrls ?? [];
   const list = view.kind === 'reported' ? view.report.memberList : undefined;

@@ -5,7 +5,7 @@ import type { MemberPlan } from '../member-plan.ts';
 import type { ObservedVolume } from '../observed/storage.ts';
 import type { ObservedWorkload } from '../observed.ts';
 
-/** The share of its quota above which a member has too little headroom. */
+/** A member that uses more than this fraction of its backend quota has too little headroom. */
 export const usedShareMax = 0.8;
 
 /**

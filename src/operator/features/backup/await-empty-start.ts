@@ -1,7 +1,7 @@
 /**
- * A manifest that is applied again after its volumes are gone would start an empty cluster, and
- * applications would trust that empty state. So if a backup of a cluster of this name exists, the
- * bootstrap waits until a person chooses.
+ * A manifest that is applied again after its volumes are gone would start an empty etcd cluster,
+ * and applications would trust that empty state. So if a backup of a cluster of this name exists,
+ * the bootstrap waits until a person chooses.
  */
 import { startEmptyAlways, startEmptyAnnotation } from '../../api/cluster/restore.ts';
 import { withRemedies } from '../../api/conditions.ts';
@@ -46,7 +46,8 @@ export const awaitEmptyStart = phaseRequester(
 );
 
 /**
- * A replica has a source too, and so is not empty. An in-memory cluster is meant to begin empty.
+ * A replica cluster copies its data from a source cluster, and so does not start empty. An
+ * in-memory cluster is meant to begin empty.
  */
 function wouldStartEmpty({ cluster, observed, state }: PlanInput): boolean {
   const { workloads, volumes, keptVolumes } = observed;

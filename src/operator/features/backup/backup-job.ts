@@ -46,7 +46,8 @@ export function backupJob(
   source: BackupSource,
   schedules: readonly EtcdBackupSchedule[] = [],
 ): V1Job {
-  // The UID lets a recreated Job find what the first Job saved.
+  // The EtcdBackup's UID identifies the backup at the destination, so that a recreated Job finds
+  // what the first Job saved.
   const spec = jobSpec(withImpliedEncryption(backup, schedules), source, backup.metadata.uid);
   return { apiVersion: 'batch/v1', kind: 'Job', metadata: metadataFor(backup, source), spec };
 }
@@ -72,7 +73,10 @@ export function backupCronJob(schedule: EtcdBackupSchedule, source: BackupSource
   return hashed({ apiVersion: 'batch/v1', kind: 'CronJob', metadata, spec });
 }
 
-/** Selects a stream's pod; the value is the UID of its schedule. */
+/**
+ * Selects the pod of a stream, which is the process that backs up a cluster's changes continuously.
+ * The label's value is the UID of the EtcdBackupSchedule.
+ */
 export const streamLabel = 'etcd-ts.dev/stream-of';
 
 export function streamName({ metadata }: EtcdBackupSchedule): string {
@@ -141,7 +145,10 @@ const jobIdentity: V1EnvVar = {
   valueFrom: { fieldRef: { fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']" } },
 };
 
-/** All attempts share `once`, so together they produce one backup. */
+/**
+ * `once` identifies the backup. All attempts of the Job get the same value, so together they
+ * produce one backup.
+ */
 function jobSpec(
   run: WriterRun,
   source: BackupSource,

@@ -20,7 +20,10 @@ import {
 } from '../../resources/pod-additions.ts';
 import { copiedSettings } from '../../resources/pod-field-table.ts';
 
-/** The pod shared by backup Jobs, trial restores, streams and the Jobs that read volumes. */
+/**
+ * The pod spec shared by backup Jobs, trial restores, continuous backups and the Jobs that read
+ * volumes.
+ */
 
 export const backupContainer = 'backup';
 export const terminationMessagePath = '/dev/termination-log';
@@ -87,8 +90,8 @@ export function exitCodeBehindSidecar(pod: V1Pod): number | undefined {
 }
 
 /**
- * Why kubelet killed the container. The text has the pod's actual limits, which a platform may have
- * changed.
+ * Why kubelet killed the container. The text has the pod's actual limits, which an admission
+ * controller may have changed.
  */
 export function resourceKillReason(pod: V1Pod): string | undefined {
   const ended = containerOf(pod)?.state?.terminated;

@@ -169,8 +169,8 @@ function completed(saved: ReportedBackup): BackupVerdict {
 }
 
 /**
- * Even without its report, a Job that succeeded has made a complete backup, and has verified it if
- * that was asked for.
+ * The pod's termination message may be gone. Even so, a Job that succeeded has made a complete
+ * backup, and has verified it if that was asked for.
  */
 function withoutReport({ run, status }: EtcdBackup): BackupVerdict {
   const message =
@@ -229,7 +229,7 @@ export function podPendingReason(pod: V1Pod): Cause | undefined {
   return isUsual ? undefined : { reason: foreignReason(reason), message: message || reason };
 }
 
-/** The reason and the message are the Job's. */
+/** How a Job has ended. The reason and the message come from the Job's condition. */
 type End = {
   readonly isGood: boolean;
   readonly reason: string;
@@ -347,7 +347,7 @@ function figuresOf(destination: BackupDestination, saved: ReportedBackup): Backu
   };
 }
 
-/** A client library may have converted it to a Date. */
+/** Returns the time as a string. The client library may have converted it to a Date. */
 function timeOf(time: Date | string | undefined): string | undefined {
   return time === undefined ? undefined : String(time instanceof Date ? time.toISOString() : time);
 }

@@ -26,8 +26,8 @@ function emptyStartWarning({ cluster, observed, settings }: StepInput) {
   if (observed.backups === undefined) return undefined;
   const earlier = predecessorCopies(observed.backups, cluster.status?.clusterID ?? '');
   if (earlier.length === 0) return undefined;
-  // The text has no revisions, because another cluster may still be writing. The command prints
-  // them.
+  // The warning names no revisions, because another cluster may still be writing to the
+  // destination. The suggested command prints them.
   const remedies = earlier.map(({ history: { clusterID, began }, flags }) => {
     const note = began === 'restored' ? ', which was itself restored' : '';
     const command = settings.advice.restore(cluster, flags);

@@ -15,11 +15,16 @@ type GiveUpRequest = {
 };
 
 /**
- * The Job's pod holds a destination's claim, so the Job stays only long enough to read its output.
+ * The Job's pod holds the PVC with the backups, so the Job stays only long enough for its output to
+ * be read.
  */
 const KEPT_SECONDS = 60;
 
-/** Runs `etcd-ts backup give-up` once, with the identity and the network access of a backup. */
+/**
+ * Builds a Job that runs `etcd-ts backup give-up`. That command marks histories (unbroken sequences
+ * of revisions in the backups) as abandoned. The Job has the identity and the network access of a
+ * backup.
+ */
 export function giveUpJob(
   cluster: EtcdCluster,
   { destination, pod: settings }: GiveUpPlace,

@@ -3,12 +3,15 @@ import { type EtcdBackup, unencryptedAnnotation } from '../../api/backup/etcd-ba
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import { destinationKey } from '../../resources/destination-access.ts';
 
-/** With `mayLackKey`, a pod without keys refuses a destination whose backups are encrypted. */
+/**
+ * The settings of a pod that writes backups. With `mayLackKey`, a pod that has no encryption keys
+ * refuses to write to a destination whose backups are encrypted.
+ */
 export type WriterRun = BackupRun & { readonly mayLackKey?: boolean };
 
 /**
- * A manual backup without `encryption` follows its cluster's schedule for the same destination.
- * The operator decides this, because only the schedule names the keys.
+ * A manual backup without `encryption` gets the encryption of its cluster's EtcdBackupSchedule for
+ * the same destination. The operator decides this, because only the schedule names the keys.
  */
 export function withImpliedEncryption(
   { run, schedule, metadata }: EtcdBackup,

@@ -13,7 +13,10 @@ const PODLESS_MS = 20_000;
  */
 const RETRIES_MS = 240_000;
 
-/** Derives a trial's state from its Job and pods, which are sorted oldest first. */
+/**
+ * Derives the state of a trial restore from its Job and its pods, which are sorted oldest first. A
+ * trial restores a backup into temporary space, to prove that the backup is usable.
+ */
 export function readTrial(
   job: V1Job,
   pods: readonly V1Pod[],

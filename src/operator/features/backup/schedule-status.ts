@@ -18,7 +18,10 @@ import { hasSettingsOf, lastLines, podPendingReason } from './backup-status.ts';
 
 export type ReadyCondition = Omit<BareCondition, 'type'>;
 
-/** The `Streaming` condition, and the coverage if the stream has just reported it. */
+/**
+ * The state of a stream, which is the process of a continuous backup. `verdict` is the condition
+ * `Streaming`. `coverage` says what can be restored, if the stream has just reported that.
+ */
 export type StreamState = {
   readonly verdict: ReadyCondition;
   readonly coverage?: Coverage | undefined;
@@ -120,9 +123,10 @@ function progressOf(ready: ReadyCondition, streaming: ReadyCondition | undefined
 const waitingReasons = ['Suspended', 'ClusterMissing', 'ClusterNotFormed', 'BackupPending'];
 
 /**
- * Starting does not show that a stream works. A stream that has failed stays failed until it keeps
- * up again. A stream also fails if it is starting for longer than a snapshot may take. The status
- * remembers this across restarts of the operator.
+ * Keeps a failure in the condition `Streaming`. A stream that has failed stays failed until it
+ * keeps up again, because a new start does not show that it works. A stream also fails if it is
+ * starting for longer than a snapshot may take. The status remembers this across restarts of the
+ * operator.
  */
 function lasting(
   { status, run }: EtcdBackupSchedule,

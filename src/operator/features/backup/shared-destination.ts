@@ -1,4 +1,8 @@
-/** Warns while restoring from a cluster's backups would not simply give that cluster's data. */
+/**
+ * Warns if a restore from a cluster's backup destination would not simply give that cluster's data,
+ * for example because another cluster writes there too. Backups are grouped into histories, each of
+ * which is one unbroken sequence of revisions.
+ */
 import { type HistorySummary, nameCluster } from '../../../base/reports/history-summary.ts';
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import type { Warning } from '../../api/cluster/warnings.ts';
@@ -44,7 +48,8 @@ function warningAt(
   const all = historiesAt(schedule.run.destination, found);
   const ours = all.filter(({ clusterID }) => clusterID === cluster.status?.clusterID);
   const own = ours.find(({ isGivenUp }) => !isGivenUp) ?? ours[0];
-  // The report of a single backup has no site, and is not enough for these warnings.
+  // These warnings need the history's site: the namespace and name of the cluster that wrote it.
+  // The report of a single backup lacks the site.
   if (own?.site === undefined) return undefined;
   const which = found.schedules.length > 1 ? ['--schedule', schedule.metadata.name] : [];
   const giveUp = (action: string, ones: readonly HistorySummary[], ...more: readonly string[]) => {
@@ -84,7 +89,8 @@ function warningAt(
 }
 
 /**
- * The manifest that moved a tenant stays in Git. Applying it again would restore from the source,
+ * A cluster may have been created by restoring one tenant's key prefix from another cluster's
+ * backups, and that manifest stays in Git. Applying it again would restore from the other cluster,
  * and not from the tenant's own backups.
  */
 function rebuildFromSource(

@@ -41,8 +41,9 @@ type TrialOptions = Pick<
 const readinessGates = [{ conditionType: 'etcd-ts.dev/never-ready' }];
 
 /**
- * Restores a backup into a temporary folder, with the founder's source, image, identity and network
- * access. Returns undefined if the source is not a destination that a pod can reach.
+ * Builds the Job of a trial restore, which restores a backup into a temporary folder. The Job has
+ * the source, image, identity and network access of the founder: the member that will later restore
+ * the backup for real. Returns undefined if the source is not a destination that a pod can reach.
  */
 export function trialJob(
   cluster: EtcdCluster,

@@ -1,4 +1,7 @@
-/** Decides which connected clients a spec, a new CA or an expiry will cut off. */
+/**
+ * Decides which connected clients will lose their access through a change of the spec, a new CA, or
+ * the expiry of their certificate.
+ */
 import { isIP } from 'node:net';
 import {
   type ClientCertificate,
@@ -18,7 +21,10 @@ export type ConnectedClient = Pick<ClientAtRisk, 'user' | 'address'>;
 
 export type RiskInput = {
   readonly spec: EtcdCluster['spec'];
-  /** The spec alone does not tell, because authentication stays on when `spec.auth` is removed. */
+  /**
+   * Whether etcd requires authentication. The spec alone does not tell, because authentication
+   * stays on when `spec.auth` is removed.
+   */
   readonly requiresAuth: boolean;
   readonly summaries: readonly ClientSummary[];
   readonly nowMs: number;
@@ -34,12 +40,12 @@ export type RiskInput = {
 
 /** The last second of the year 9999, which stands for "never" in a certificate. */
 const NEVER_SECONDS = 253_402_300_799;
-/** A sentence names this many clients. */
+/** A message names at most this many clients. */
 const NAMED_MAX = 3;
 
 /**
- * Sorted, so that the list does not change when a client moves to another member. If there are too
- * many, every reason gets an equal share.
+ * Returns the clients at risk. They are sorted, so that the list does not change when a client
+ * moves to another member. If there are too many, every reason gets an equal number of entries.
  */
 export function clientsAtRisk(input: RiskInput): readonly ClientAtRisk[] {
   const sorted = distinct(
@@ -113,7 +119,8 @@ function certificateRisk(certificate: ClientCertificate, input: RiskInput): Risk
   if (oldAuthorities?.includes(certificate.authority)) return 'OldAuthority';
   if (nowMs > validToDate.getTime()) return 'CertificateExpired';
   const latestMs = issuedMs?.get(certificate.commonName);
-  // A restart would load the same certificate again. TLSReady reports a renewal that is overdue.
+  // The Secret has no newer certificate, so a restart of the client would load the same one again.
+  // TLSReady reports a renewal that is overdue.
   if (latestMs === validFromDate.getTime()) return undefined;
   if (nowMs >= overdueMs({ validFromDate, validToDate }, warningMsMax))
     return 'CertificateExpiring';

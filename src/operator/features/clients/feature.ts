@@ -78,8 +78,9 @@ const nameAndTime = oncePer(({ raw }: X509Certificate): (readonly [string, numbe
  */
 export const clients: Feature = {
   reports: [report],
-  // Clients come and go without waking a pass, so the cluster is polled. An outdated certificate or
-  // http address is exempt: it may stay for months, and must not keep a whole fleet from resting.
+  // No event tells the operator when clients come and go, so a cluster with clients at risk is
+  // polled. An outdated certificate or http address is exempt: it may stay for months, and must not
+  // keep many clusters on the short polling interval.
   polls: (_, { clientsAtRisk = [] }) =>
     clientsAtRisk.some(({ reason }) => !/^(Certificate|PlaintextLogin)/.test(reason)),
 };

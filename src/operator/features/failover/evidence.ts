@@ -5,7 +5,8 @@ import { failoverBounds } from './rate-limit.ts';
 /**
  * Evidence that a leader is dead comes in two kinds:
  * - Its process is known to be gone: connections are refused, its container has ended, or its pod
- *   or node no longer exists. This counts only against the pod that the stream was opened to.
+ *   or node no longer exists. This counts only against the pod that the operator's Failover.Observe
+ *   stream was opened to.
  * - Silence: its state is unknown (node cut off, process stopped), but a quorum of voters has not
  *   heard from it for several heartbeats. One observer's broken connection never counts.
  *
@@ -27,7 +28,10 @@ export type SuspectedLeader = {
   readonly memberId: bigint;
   readonly term: number;
   readonly pod: ObservedPod | undefined;
-  /** Undefined if it was never observed, as after an operator restart; only silence counts then. */
+  /**
+   * The leader's stream. Undefined if none was ever open, as after an operator restart; only
+   * silence counts as evidence then.
+   */
   readonly stream: ObservedStream | undefined;
 };
 

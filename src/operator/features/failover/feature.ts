@@ -7,7 +7,10 @@ import { FailoverIo } from './io/failover-io.ts';
 
 const report: Reporter = (input) => ({ status: { failover: failoverStatus(input) } });
 
-/** The runner keeps only recent records, so the count continues from the status. */
+/**
+ * Returns `status.failover`. The operator keeps only recent failovers in memory, so the count
+ * continues from the previous status.
+ */
 function failoverStatus({ cluster, observed }: PlanInput): FailoverStatus | undefined {
   const before = cluster.status?.failover;
   const { failovers = [] } = observed;

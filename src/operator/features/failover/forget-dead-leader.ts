@@ -18,8 +18,9 @@ import { failoverBounds, failoverDelayMs } from './rate-limit.ts';
 declare module '../../core/action.ts' {
   interface FeatureActions {
     /**
-     * Calls Failover.ForgetLeader on the `forgetters` in parallel, and once `needed` of them have
-     * forgotten, on the candidate with `campaign`. It stops if the members have already moved on.
+     * Calls Failover.ForgetLeader on the `forgetters` in parallel. Once `needed` of them have
+     * forgotten the leader, it makes the same call on the candidate, with `campaign` set. It stops
+     * if the members already have a newer leader or term.
      */
     'forget-leader': {
       readonly leaderName: string;
@@ -41,9 +42,9 @@ const heartbeatMsDefault = 100;
  * to campaign. Writes then go on after one round trip. That cannot break safety, because the
  * election is an ordinary raft election.
  *
- * This looks only at streams, pods and the last known member list. So it can run the moment a
- * stream breaks, without asking members that may not answer. It acts only if a quorum of voters
- * survives and still follows that leader in that term.
+ * This looks only at the members' Failover.Observe streams, the pods and the last known member
+ * list. So it can run the moment a stream breaks, without asking members that may not answer. It
+ * acts only if a quorum of voters survives and still follows that leader in that term.
  */
 export function planFailover(input: StepInput): SubReconcilerOutcome {
   const { cluster, observed, nowMs, settings } = input;
@@ -154,7 +155,8 @@ function suspectOf(watched: readonly Watched[]): Suspect | undefined {
  * true configuration, so a wrong list can only make the failover fail.
  */
 function lastKnownList({ observed }: StepInput): readonly ListedMember[] | undefined {
-  // With authentication on the survivors would refuse the call.
+  // Members that refuse the operator's login are left out, because they would refuse ForgetLeader
+  // too.
   return newestList(reportsIn(observed).filter((one) => !one.isLoginRefused && !one.isProbed));
 }
 

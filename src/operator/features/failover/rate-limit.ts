@@ -1,6 +1,9 @@
 declare module '../../core/observed.ts' {
   interface Observed {
-    /** Oldest first, at most `failoverBounds.recordsMax`. */
+    /**
+     * The recent attempts to replace a dead leader early, oldest first. There are at most
+     * `failoverBounds.recordsMax`.
+     */
     readonly failovers?: readonly FailoverRecord[];
   }
 }

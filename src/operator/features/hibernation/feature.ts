@@ -39,7 +39,8 @@ function fenceReport(input: PlanInput, _: StepOutcome, soFar: EtcdClusterStatus)
     conditions: [
       { type: 'Fenced', ...verdict, message },
       ...(isDown ? withMessage(soFar, 'MembersUnhealthy', ill) : []),
-      // Ending a fence loses nothing, so that advice comes before any about a recovery.
+      // A fenced member is one that `spec.fencedMembers` has stopped. Starting it again loses
+      // nothing, so that advice comes before any advice about a quorum recovery.
       ...(isDown && !soFar.recovery?.quorumLoss
         ? withMessage(soFar, 'QuorumLost', `no quorum of members answers; ${ill}`)
         : []),

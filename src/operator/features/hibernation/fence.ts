@@ -19,13 +19,19 @@ import {
 } from '../../core/step.ts';
 
 export type Fences = {
-  /** The members that are stopped or may be stopped now. */
+  /**
+   * The members in `spec.fencedMembers` that are stopped or may be stopped now. To fence a member
+   * is to stop it and keep its volume.
+   */
   readonly granted: readonly string[];
   /** Why the other names in `spec.fencedMembers` have no effect. Every pass checks them again. */
   readonly refusals: readonly string[];
 };
 
-/** Grants the fences in the order of the spec, after those that are already in effect. */
+/**
+ * Decides which members may be fenced. Members that are already stopped count first, and then the
+ * others in the order of the spec.
+ */
 export function fencesOf(input: PlanInput): Fences {
   const { cluster, state } = input;
   const wanted = [...new Set(cluster.spec.fencedMembers)];

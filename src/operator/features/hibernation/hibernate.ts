@@ -7,7 +7,8 @@ import { act, type PlanInput, proceed, type StepOutcome, waitFor } from '../../c
 
 /**
  * Stops one member after the other and the leader last, so no election disturbs the last writes.
- * Only workloads are deleted. Waking needs no step: members with a volume get a workload.
+ * Only the members' StatefulSets are deleted. Waking needs no step, because the operator recreates
+ * the StatefulSet of every member that has a volume.
  */
 export const hibernate = requester({ during: 'Hibernated' }, (input) => [
   { kind: 'Hibernate', cause: 'Requested', phase: 'Stopping', outcome: stopNext(input) },
@@ -20,7 +21,8 @@ function stopNext({ cluster, state, nowMs }: PlanInput): StepOutcome {
   // The leader steps down when it loses its quorum; its log is then the longest.
   const leader =
     state.leader?.name ?? cluster.status?.members.find(({ isLeader }) => isLeader)?.name;
-  // The log's end in a stream's report is stale while there is a leader, so the status counts too.
+  // While there is a leader, the last log index on a member's Failover.Observe stream is stale. So
+  // the raft index from Maintenance.Status counts too.
   const next = firstBy(running, ({ name, logEnd, report }) =>
     name === leader ? -Infinity : -Math.max(logEnd?.index ?? 0, report?.raftIndex ?? 0),
   );

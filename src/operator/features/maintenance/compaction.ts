@@ -4,7 +4,10 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { isFilling } from '../../core/alarms.ts';
 import type { PlanInput } from '../../core/step.ts';
 
-/** kube-apiserver compacts every five minutes, but a nightly job is late only after this long. */
+/**
+ * Compaction counts as overdue after this time. kube-apiserver compacts every five minutes, but
+ * some clusters are compacted by a nightly job.
+ */
 const compactionAgeMsMax = 26 * 3_600_000;
 
 /** Whether the members compact, by `spec.maintenance.compaction` or by their options. */
@@ -22,7 +25,7 @@ export function uncompactedWarning({ cluster, state, nowMs }: PlanInput): string
     : `${grows}: set spec.maintenance.compaction.keepWithin, such as 1h`;
   const isUncompacted = state.members.some(({ report }) => {
     if (report === undefined || !isFilling(report)) return false;
-    // An operator that has just started has not asked yet.
+    // An operator that has just started has not asked the member for its last compaction yet.
     if (report.compaction === undefined) return cluster.status?.warnings.includes(warning) === true;
     const { revision, sinceMs } = report.compaction;
     return revision <= 0 || (revision < report.revision && nowMs - sinceMs > compactionAgeMsMax);

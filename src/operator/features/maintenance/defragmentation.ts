@@ -85,7 +85,10 @@ function scheduledMs({ spec, status }: EtcdCluster): number | undefined {
 
 const subject = { kind: 'Defragment', cause: 'FreeSpace' } as const;
 
-/** Defragments one member at a time, in a cluster at rest: copying a whole store loads the disk. */
+/**
+ * Defragments one member at a time, and only while nothing else is going on: copying a whole
+ * database loads the disk.
+ */
 export const defragment = requester({ order: 'Optional', needs: ['quorum', 'login'] }, (input) => {
   if (reclaimSpace.plan(input).then !== 'continue') return [];
   const { defragmenting, isCompacting, isHeldBack } = input.observed.storeWork ?? {};

@@ -25,7 +25,8 @@ import {
 } from './reclaim-space.ts';
 
 /**
- * The operator has this long to find the store that differs, before it asks a person to find it.
+ * After a CORRUPT alarm, the operator has this long to find the member whose data differs. Then it
+ * asks a person to find that member.
  */
 const comparisonMs = 60_000;
 
@@ -119,8 +120,8 @@ export function lookingAtKeys({ cluster, settings }: PlanInput): Suggestion {
 }
 
 /**
- * Polls during a scan of the store: the advice on the alarm needs the result, and the end of a scan
- * wakes no pass.
+ * Polls while a member scans its database to see what fills it. The advice on the NOSPACE alarm
+ * needs the result, and the end of a scan triggers no reconcile pass.
  */
 export const awaitScan = subReconciler({ isUnreported: true }, (input) => {
   if (input.observed.storeContents?.kind !== 'scanning') return proceed;

@@ -61,7 +61,8 @@ export const maintenance: Feature = {
   subReconcilers: [reclaimSpace, awaitScan],
   requests: [defragment, refuseWindows],
   reports: [report],
-  // A later scan of a full store causes no report, so the cluster is polled.
+  // No event tells the operator that a member has scanned its full database again, so the cluster
+  // is polled.
   polls: ({ observed }) => observed.storeContents !== undefined,
   io: maintenanceIo,
 };

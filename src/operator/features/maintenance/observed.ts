@@ -20,7 +20,10 @@ export type ObservedStoreWork = {
   /** The member that is being defragmented. */
   readonly defragmenting: string | undefined;
   readonly isCompacting: boolean;
-  /** Whether other clusters have taken all places for that kind of work. */
+  /**
+   * Whether other clusters already run as many defragmentations, or compactions, as the operator
+   * allows at once.
+   */
   readonly isHeldBack: Readonly<Record<'defragment' | 'compact', boolean>>;
 };
 

@@ -58,7 +58,8 @@ export function compactIfAsked(
   due: { readonly revision: number; readonly time: string; readonly why: string },
 ): SubReconcilerOutcome {
   const { cluster, state, nowMs } = input;
-  // A replica compacts only at the revisions at which its source has compacted.
+  // A replica, which is a live copy of another cluster, compacts only at the revisions at which
+  // that cluster has compacted.
   if (cluster.spec.maintenance?.nospace !== 'Remediate' || isReplica(cluster)) return proceed;
   const { compactedRevision = 0, compactedTime } = cluster.status?.maintenance ?? {};
   const compactedMs = timeOf(compactedTime) ?? -Infinity;
@@ -83,7 +84,10 @@ export function compactIfAsked(
   ]);
 }
 
-/** An old member of a takeover may hide its quota, and counts free pages against it. */
+/**
+ * Whether the operator clears a NOSPACE alarm. A member of the etcd that is being taken over may
+ * hide its quota, and counts free pages against it, so by default the alarm is then left alone.
+ */
 export function isDisarmedByOperator({ cluster, state }: PlanInput): boolean {
   if (state.isLoginRefused) return false;
   return cluster.spec.maintenance?.nospace === 'Remediate' || !state.members.some(({ old }) => old);

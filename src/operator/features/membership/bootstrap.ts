@@ -29,10 +29,10 @@ import { missingBackup } from '../restore/named-backups.ts';
 import { rootPasswordFirst } from '../users/root-password-first.ts';
 
 /**
- * Starts the bootstrap over if too many in-memory founders lose their data before the cluster
- * forms, such as through a drain or a new template. Their new pods stay gated, because their
- * identities may already have voted, so no leader can be elected. Deleting the other founders loses
- * nothing more.
+ * Starts the bootstrap over if too many in-memory founders (initial members) lose their data before
+ * the cluster forms, such as through a node drain or a new template. Their new pods keep their
+ * scheduling gate, because their identities may already have voted, so no leader can be elected.
+ * Deleting the other founders loses nothing more.
  */
 export const restartBootstrap = phaseRequester(
   { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Stopping' },
@@ -45,8 +45,8 @@ export const restartBootstrap = phaseRequester(
       if (rest.length === 0) return waitFor('Bootstrapping', 'the initial members are stopping');
       return act('Bootstrapping', rest);
     }
-    // A restore has stopped all members. It does not wait for a pod on a dead node, but takes
-    // another name.
+    // A restore has stopped all members. It does not wait for a pod on a dead node to end, but
+    // gives the restored member another name.
     const awaited = observed.pods.filter(
       (one) => state.lifecycle !== 'Restoring' || !isStuckTerminating(one, nowMs),
     );
@@ -127,7 +127,8 @@ function planBootstrap(input: PlanInput): StepOutcome {
 }
 
 /**
- * Reports a restore past its timeout. It is not ended, because no other member serves meanwhile.
+ * Reports a restore past its timeout. The restore is not aborted, because no other member serves
+ * meanwhile.
  */
 function lateRestore({ cluster, observed, nowMs }: PlanInput): string | undefined {
   const source = bootstrapSource(cluster);
@@ -279,7 +280,7 @@ export const awaitRecordedClusterId = phaseRequester(
  * Switches the founders to joining once the cluster has formed. Otherwise a founder with an emptied
  * disk would bootstrap the cluster again under its old identity, and its vote could undo
  * acknowledged writes. This restarts nothing. It also switches the founders left by an interrupted
- * operator or by the first release.
+ * operator or by the operator's first release.
  */
 export const switchFoundersToExisting = phaseRequester(
   { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Verifying' },

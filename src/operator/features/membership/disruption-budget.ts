@@ -5,10 +5,10 @@ import { childMetadata } from '../../resources/labels.ts';
 import { memberPodSelector } from './pod-selector.ts';
 
 /**
- * Evictions (a drain, an autoscaler) must leave a quorum of `voters`. Only ready pods count, and
- * learners are never ready, so the selector may be the whole cluster. With `all`, no running member
- * is evicted, because Kubernetes counts every StatefulSet, including those of a successor and of a
- * removed member.
+ * Evictions (by a node drain or an autoscaler) must leave a quorum of `voters`. Only ready pods
+ * count, and learners are never ready, so the selector may be the whole cluster. With `all`, no
+ * running member is evicted, because Kubernetes counts every StatefulSet, including those of a
+ * joining member and of a removed member.
  */
 export function disruptionBudget(
   cluster: EtcdCluster,

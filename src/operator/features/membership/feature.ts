@@ -45,7 +45,8 @@ const report: Reporter = (input) => {
     status: {
       currentReplicas: present.length,
       readyReplicas: ready.length,
-      // A successor votes before its predecessor leaves, so more members than `size` may be ready.
+      // During a replacement the new member votes before the old member leaves, so more members
+      // than `size` may be ready.
       ready: `${ready.length}/${Math.max(spec.size, ready.length)}`,
       memberCount: state.list?.length ?? status?.memberCount ?? 0,
       leaderID: state.leader?.listed?.id.toString(16) ?? '',
@@ -190,7 +191,10 @@ function endpointsOf({ cluster, settings, state }: PlanInput): ClientEndpoints {
   return { client, members, ...(servesSecured && { secret: clientSecretName(cluster) }) };
 }
 
-/** Records the identity, which must outlive a deleted workload. */
+/**
+ * The member's URLs and workload name. The status records them, because they must outlive a deleted
+ * workload.
+ */
 function identityStatus({ tls }: ClusterState, { identity, listed }: MemberState) {
   if (identity === undefined) return {};
   const { peerUrl, clientUrl, workloadName: workload } = identity;

@@ -4,7 +4,10 @@ import { requester } from '../../core/operations/request.ts';
 import { ownMembers } from '../../core/state.ts';
 import { isDown } from '../../core/verdict.ts';
 
-/** A working voter stays until its successor votes. One that is down leaves first. */
+/**
+ * Replaces the member that the annotation `etcd-ts.dev/replace-member` names. A working voter stays
+ * until the new member votes. A voter that is down is removed first.
+ */
 export const replaceOnRequest = requester({ needs: ['quorum'] }, (input) => {
   const id = input.cluster.metadata.annotations[replaceAnnotation]
     ?.toLowerCase()

@@ -28,8 +28,8 @@ export const ensureDisruptionBudget = subReconciler(
   { order: 'Objects', goesFirst: true },
   (input) => {
     const { cluster, observed, state } = input;
-    // A recreated cluster may have more voters than its size, if it was deleted in the middle of a
-    // move.
+    // A recreated cluster may have more voters than its size, if it was deleted while a member was
+    // being replaced.
     const adopted = state.members.filter(
       ({ volume }) => volume?.origin && !observed.workloads.length,
     );

@@ -13,7 +13,7 @@ type Alert = {
   readonly expr: string;
   readonly for: string;
   readonly severity: 'critical' | 'warning';
-  /** Continues "EtcdCluster NAMESPACE/NAME". */
+  /** The end of the alert's sentence, which begins with "EtcdCluster NAMESPACE/NAME". */
   readonly says: string;
 };
 
@@ -78,8 +78,9 @@ function quorumAlerts(
   const listed = `count by (instance) (${member('etcd_ts_voter')} and on (instance) ${leading})`;
   const quorum = `floor((max(${listed}) or vector(${spec.size})) / 2) + 1`;
   const short = `(${healthyVoters} < ${spec.size - (status?.fencedMembers?.length ?? 0)})`;
-  // This is not bridged (series.ts): the last value from an operator that died with the members
-  // must not hide the outage.
+  // Other alerts keep the operator's last value while the operator is away (`bridged` in
+  // series.ts). This one does not: the last value from an operator that died with the members must
+  // not hide the outage.
   const available = (matcher: string) =>
     `max(${operator(clusterMetricNames.condition, 'type="Available"', matcher)})`;
   const unseen = `${available('status="True"')} unless max(${member('up')} == 1)`;
@@ -218,7 +219,10 @@ function storeAlerts({ member, quota, used, p99 }: Series) {
   } satisfies Alerts;
 }
 
-/** A member may be replaced between two scrapes, so the alert lasts while its volume is kept. */
+/**
+ * A damaged member may be replaced between two scrapes, so the alert lasts for as long as the
+ * operator keeps that member's volume.
+ */
 function damageAlerts({ member, operator }: Series) {
   const known = `last_over_time(${operator(clusterMetricNames.damagedStore)}[5m])`;
   const own = `max by (member) (${member('etcd_ts_store_damaged')}) > 0`;

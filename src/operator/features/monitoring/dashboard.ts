@@ -260,7 +260,7 @@ function resourceCharts(series: Series): readonly Panel[] {
     ...counter(`${prefix}_received_bytes_total`, ' in'),
     ...counter(`${prefix}_sent_bytes_total`, ' out'),
   });
-  // A stall is one turn of the loop however long it lasts, so no percentile shows it.
+  // A stall is a single turn of the event loop however long it lasts, so no percentile shows it.
   const stalls = `max_over_time(${member('nodejs_eventloop_lag_max_seconds')}[${window}])`;
   return [
     [

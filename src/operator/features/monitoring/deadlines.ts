@@ -6,12 +6,15 @@ import { tlsSecret } from '../../resources/certificate-text.ts';
 import { mountedSecrets, securedPorts } from '../tls/secret-names.ts';
 import { overdueMs } from '../tls/validate-secret.ts';
 
-/** A certificate counts as overdue no earlier than this before it expires. */
+/** A certificate's renewal counts as overdue at most this long before the certificate expires. */
 const overdueMsMax = toMs('14d');
 /** Keeps any backupMaxAge within the years that a status can hold. */
 const backupAgeMsMax = toMs('100y');
 
-/** The times that alerts compare the clock with. They pass even if the operator does nothing. */
+/**
+ * The times at which a backup and a certificate become overdue. Alerts compare them with the clock,
+ * so the alerts fire even if the operator does nothing.
+ */
 export function deadlinesOf(input: StepInput, soFar: EtcdClusterStatus) {
   return omitUndefined({
     backupDueTime: backupDueTime(input, soFar),

@@ -60,7 +60,10 @@ function verdictOf({ objects, problems }: ObservedMonitoring): BareCondition {
   return { type, status: 'False', reason: first.reason, message };
 }
 
-/** This feature has no step, so that trouble with monitoring can never hold up a repair. */
+/**
+ * This feature only reports and plans no actions, so that trouble with monitoring can never hold up
+ * a repair.
+ */
 export const monitoring: Feature = {
   reports: [report],
   polls: (_, status) => isUnmet(status, type),

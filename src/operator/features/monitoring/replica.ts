@@ -4,14 +4,18 @@ import type { Series } from './series.ts';
 
 export const lagSecondsMax = reconcileLimits.replicaLagMsMax / 1_000;
 
-/** Only such a cluster gets the alerts and tiles of a replica. */
+/**
+ * Whether the cluster is or was a replica: a live copy of another cluster, its source. Only such a
+ * cluster gets the alerts and dashboard tiles of a replica.
+ */
 export function isOrWasReplica({ spec, status }: EtcdCluster): boolean {
   return (spec.replica ?? status?.replica) !== undefined;
 }
 
 /**
- * The PromQL about a replica that alerts and dashboard share. A member that is cut off keeps an old
- * record, so the member with the newest record decides.
+ * The PromQL about a replica that the alerts and the dashboard share. Each member exports its own
+ * copy of the replication state (the record). A member that is cut off keeps an old record, so the
+ * member with the newest record decides.
  */
 export function replicaSeriesOf({ member }: Series) {
   const role = `min(${member('etcd_ts_replica_active')})`;
@@ -28,7 +32,7 @@ export function replicaSeriesOf({ member }: Series) {
     ),
     verifiedRevision: `max(${member('etcd_ts_replica_verified_revision')})`,
     verifiedSeconds: `max(${member('etcd_ts_replica_verified_timestamp_seconds')})`,
-    /** By reason; no value unless the replica has stopped. */
+    /** One series for each reason why replication has stopped; no value unless it has stopped. */
     stopped: (...matchers: readonly string[]) =>
       untilPromoted(`max by (reason) (${member('etcd_ts_replica_stopped', ...matchers)})`),
   };

@@ -43,7 +43,7 @@ export function seriesOf(cluster: EtcdCluster) {
     operator,
     anyCondition,
     voting,
-    /** One value without labels while the condition has this status. */
+    /** A series that has one value, without labels, while the condition has this status. */
     condition: (type: string, status: 'True' | 'False', ...more: readonly string[]) =>
       bridged(
         operator(clusterMetricNames.condition, `type="${type}"`, `status="${status}"`, ...more),

@@ -1,7 +1,7 @@
 /**
- * The queries of the dashboard's tiles that show a verdict. Each result has its text in the label
- * `says`, and the value 1 if healthy or 0 if not. They prefer the members' own metrics, because the
- * operator may be down in the same outage.
+ * The queries of the dashboard's tiles that show a short text, such as whether writes are accepted.
+ * Each result has its text in the label `says`, and the value 1 if healthy or 0 if not. They prefer
+ * the members' own metrics, because the operator may be down in the same outage.
  */
 import { replicaSeriesOf } from './replica.ts';
 import { clusterMetricNames, type Series } from './series.ts';
@@ -36,7 +36,8 @@ export function writeStatusQuery(series: Series, mayBeReplica: boolean): string 
     ),
     saying('refused: no leader', 0, `count(${hasLeader})`),
     saying('refused: $1', 0, available('False'), 'reason'),
-    // The condition does not tell a replica from a promoted cluster.
+    // The condition Available does not show whether the cluster is a replica of another cluster,
+    // which takes no writes, or has been promoted.
     saying(`${mayBeReplica ? 'available' : 'accepted'}, says the operator`, 1, available('True')),
     saying('no member answers', 0, 'vector(0)'),
   );

@@ -17,7 +17,10 @@ import { hasStartedEmpty } from './started-empty.ts';
 
 declare module '../../core/step.ts' {
   interface StepInput {
-    /** The refusal of the default policy, which is taken out of `observed.refusedWrites`. */
+    /**
+     * The API server's refusal of the operator's default NetworkPolicy (default-policy.ts). It is
+     * taken out of `observed.refusedWrites`.
+     */
     readonly policyRefusal?: RefusedWrite;
   }
 }

@@ -1,10 +1,11 @@
 /**
- * The default NetworkPolicy: a cluster that starts empty, and lets any client read and write,
- * admits only its own namespace.
+ * The default NetworkPolicy. It applies to a cluster that starts empty and lets any client read and
+ * write, and it admits only the cluster's own namespace.
  *
- * NetworkPolicies add up, so this policy would widen a foreign policy, and is not created if one
- * exists. If the foreign policy comes later, this policy stays, because it may be all that connects
- * the members.
+ * A foreign policy is a NetworkPolicy for the members that the operator did not create.
+ * NetworkPolicies add up, so the default policy would widen a foreign policy, and is not created if
+ * one exists. If the foreign policy comes later, the default policy stays, because it may be all
+ * that connects the members.
  */
 import type { V1NetworkPolicy } from '@kubernetes/client-node';
 import { willRequireAuth } from '../../api/cluster/users.ts';

@@ -6,11 +6,14 @@ import { ports, streamStatusPort } from '../../resources/names.ts';
 
 export type Endpoint =
   | 'members'
-  /** The members and the trial, while a restore from a bucket is unfinished. */
+  /** The members and the pod of the trial restore, while a restore from a bucket is unfinished. */
   | 'restore'
-  /** The members and the trial, while the seed of a replica is unfinished. */
+  /** The same pods, while a replica cluster makes its first copy of its source cluster's data. */
   | 'seed'
-  /** The pods of backups and streams, and a replica's follower. */
+  /**
+   * The pods of backups and continuous backups, and the pod that replays a source cluster's changes
+   * on a replica cluster.
+   */
   | 'backups'
   | 'operator'
   | 'oldMembers'

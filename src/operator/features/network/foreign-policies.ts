@@ -7,7 +7,8 @@ import type { ForeignPolicy } from './observed.ts';
 import { allowedPeers, type Policies, restricts } from './policy-rules.ts';
 
 /**
- * The policies that restrict ingress to a member. Undefined if any policy was too large to cache.
+ * The NetworkPolicies of others that restrict ingress to a member. Undefined if any policy was too
+ * large to cache.
  */
 export function foreignPoliciesOf(
   cluster: EtcdCluster,
@@ -33,7 +34,10 @@ export function foreignPoliciesOf(
     });
 }
 
-/** The labels of the present members' pods or, before any exist, those of the founders' pods. */
+/**
+ * The labels of the members' pods. Before any member exists, these are the labels that the initial
+ * members' pods will have.
+ */
 function labelsOfPods(cluster: EtcdCluster) {
   const { spec, status } = cluster;
   const names = status?.members.length

@@ -85,7 +85,10 @@ function toSource(flow: Flow, { source }: ReplicaSpec) {
   return { ports: rulePorts({ ...flow, ports: [...new Set([...flow.ports, ...named])] }) };
 }
 
-/** Either kind of restore is over once the status has the restored cluster's id. */
+/**
+ * The restore that is still unfinished, whether it bootstraps a new cluster or replaces a running
+ * one. It is over once the status has the restored cluster's id.
+ */
 export function pendingRestore(cluster: EtcdCluster): RestoreSource | undefined {
   if (!cluster.status?.clusterID) return bootstrapSource(cluster);
   return activeRestore(cluster) ?? requestedRestore(cluster);

@@ -15,7 +15,7 @@ export type Port = {
 type Direction = 'ingress' | 'egress';
 type Rule = Partial<Record<'from' | 'to', Peer[]>> & { ports?: V1NetworkPolicyPort[] };
 
-/** Stands for a rule without peers. */
+/** Stands for a rule that lists no peers, and so admits anybody. */
 export const anybody: Peer = {};
 
 /** Policies add up. A pod without any policy is open, and an empty list in a rule means all. */

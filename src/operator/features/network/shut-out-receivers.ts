@@ -1,4 +1,7 @@
-/** A copy of a connection Secret widens no policy, so its application may still be shut out. */
+/**
+ * Warns about namespaces that get a copy of an EtcdUser's connection Secret, but that no
+ * NetworkPolicy admits. The copy changes no policy, so an application there may still be shut out.
+ */
 import { findObject } from '../../core/observed.ts';
 import { coversNamespace } from '../../core/scheduling.ts';
 import type { Reporter } from '../../core/step.ts';
@@ -8,7 +11,7 @@ import { presentDefault } from './default-policy.ts';
 import { allowedPeers, anybody, type Peer } from './policy-rules.ts';
 
 const nameLabel = 'kubernetes.io/metadata.name';
-/** A warning names this many namespaces. */
+/** A warning names at most this many namespaces. */
 const NAMED_MAX = 8;
 
 export const shutOutReceivers: Reporter = (input) => {

@@ -7,9 +7,10 @@ import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts'
 import { annotationKeys } from '../../resources/labels.ts';
 
 /**
- * Whether the cluster's data began empty under an operator that has the default policy. Any other
- * data may already have clients in other namespaces. The answer is final once the cluster has
- * formed. The status, the peer Service and the claims all record it, and any one record is enough.
+ * Whether the cluster's data began empty under an operator that has the default NetworkPolicy
+ * (default-policy.ts). Any other data may already have clients in other namespaces. The answer is
+ * final once the cluster has formed. The status, the peer Service and the claims all record it, and
+ * any one record is enough.
  */
 export function hasStartedEmpty(input: PlanInput): boolean {
   const isOnService = input.observed.objects.some(
@@ -20,8 +21,8 @@ export function hasStartedEmpty(input: PlanInput): boolean {
 }
 
 /**
- * Like `hasStartedEmpty`, for any protective default. `isReported` is undefined if only the claims
- * can tell.
+ * Whether the cluster's data began with this protective default, such as https. `isReported` is
+ * what the other records say; it is undefined if only the claims can tell.
  */
 export function hasStartedWith(
   { cluster, observed, settings, state }: PlanInput,

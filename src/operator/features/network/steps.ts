@@ -32,7 +32,10 @@ export const ensureNetworkPolicy = subReconciler({ order: 'Network', goesFirst: 
   );
 });
 
-/** Keeps the default policy up to date. No manifest has asked for it, so nothing waits for it. */
+/**
+ * Keeps the default NetworkPolicy (default-policy.ts) up to date. No manifest has asked for it, so
+ * nothing waits for it.
+ */
 export const followDefaultPolicy = subReconciler({ isUnreported: true }, (input) => {
   const { cluster, observed, policyRefusal, nowMs } = input;
   if (wantedDefault(input) !== 'none') {

@@ -1,6 +1,7 @@
 /**
- * Reports members that run but do not find each other. This changes no decision, and is `Stalled`
- * only at the operation's deadline: slow DNS looks the same, and must not fail `helm --wait`.
+ * Reports members that run but do not find each other. This changes no decision. The cluster
+ * becomes `Stalled` only at the deadline of the current operation, because slow DNS looks the same,
+ * and must not fail `helm --wait`.
  */
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { conditionIn, withRemedies } from '../../api/conditions.ts';
@@ -51,7 +52,8 @@ function suggestion({ cluster, settings, state }: PlanInput): Suggestion {
 function describeMajority(input: PlanInput): string | undefined {
   const { members, hasFormed, membership } = input.state;
   if (members.some(({ pod, report }) => pod?.isReady || report?.leader)) return undefined;
-  // Founders have no data to load, and a default-deny policy may hide them from the operator too.
+  // The initial members of a new cluster have no data to load, and a default-deny policy may hide
+  // them from the operator too.
   const isUp = (member: MemberState): boolean =>
     !hasFormed || member.report !== undefined || hasOnlyPeerPort(input, member);
   const apart = members.filter((one) => !one.isLearner && isWaiting(input, one) && isUp(one));

@@ -34,11 +34,12 @@ export function releasedVolumes(
     return Boolean(wasBound) && isKept && !isClaimed;
   };
   const read = claims.filter((claim) => contentsOf(claim) !== undefined);
-  // If all claims that were read are retained, they are left over from an earlier choice. They must
-  // not use up the room for the volumes of this choice.
+  // The operator reads each claim so that a person can choose the volumes to start from. If all
+  // claims that were read are marked as retained, they are left over from an earlier choice, and do
+  // not count against `READ_MAX`.
   const isChoosing = read.some(({ metadata }) => !metadata?.labels?.[labelKeys.retained]);
   const room = READ_MAX - (isChoosing ? read.length : 0);
-  // A volume that a person has freed counts however old it is.
+  // A volume whose `claimRef` a person has cleared of its UID is included however old it is.
   return volumes
     .filter(isReleased)
     .sort((a, b) => releasedMs(b) - releasedMs(a) || createdMs(b) - createdMs(a))

@@ -38,7 +38,7 @@ export function planAdoption(
   return [...members.flatMap((one) => one ?? []), ...others];
 }
 
-/** For a Service, a Secret or another object that holds no member's identity. */
+/** Plans the adoption of a Service, a Secret or another object that holds no member's identity. */
 export function childAdoption(
   cluster: EtcdCluster,
   kind: string,

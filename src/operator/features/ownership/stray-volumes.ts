@@ -23,9 +23,9 @@ import {
  * the cluster. That is not enough to use them without asking, but it is enough to refuse an empty
  * start.
  *
- * Once a person has handed the volumes over, each is read. The cluster starts by itself only if
- * they hold one history and no volume is left unread. Otherwise a person chooses. No volume is ever
- * deleted.
+ * Once a person has handed the volumes over, each is read. The cluster starts by itself only if all
+ * data belongs to one raft cluster, without a diverged copy, and no volume is left unread.
+ * Otherwise a person chooses. No volume is ever deleted.
  */
 
 type Claim = V1PersistentVolumeClaim;
@@ -34,12 +34,13 @@ export type StrayVolumes = {
   readonly claims: readonly Claim[];
   /** The PersistentVolumes whose `claimRef` is in the cluster's namespace. */
   readonly volumes: readonly V1PersistentVolume[];
-  /** By claim name: why it cannot be read for now. */
+  /** For each claim that cannot be read at the moment, the reason, by claim name. */
   readonly delays?: ReadonlyMap<string, string>;
 };
 
 /**
- * `label` marks a claim either as a kept volume, which adopt-volumes.ts then adopts, or as unused.
+ * `label` marks a claim either as an earlier cluster's volume, which adopt-volumes.ts then adopts,
+ * or as unused.
  */
 export type StrayPlan =
   | { readonly kind: 'create' | 'label'; readonly claim: Claim }
@@ -204,8 +205,8 @@ function chosenAmong(cluster: EtcdCluster, claims: readonly Claim[]): readonly C
 
 /**
  * Plans one write at a time. The unused claims are labelled first, so that a restarted operator
- * finds the same candidate among the rest. They are labelled and kept like the unused claims of a
- * restore.
+ * finds the same set of volumes to start from among the rest. They are labelled and kept like the
+ * unused claims of a restore.
  */
 function adopt(cluster: EtcdCluster, all: readonly Claim[], chosen: readonly Claim[]) {
   const label = (claim: Claim, labels: object): StrayPlan => {

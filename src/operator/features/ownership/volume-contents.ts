@@ -50,7 +50,8 @@ export type ReadVolume = MemberData & { readonly claimName: string; readonly mem
 export type Candidate = readonly [ReadVolume, ...ReadVolume[]];
 
 /**
- * Returns one candidate for each history, the last written first. The volumes of former members
+ * Returns one candidate for each history, the last written first. A history is one line of a
+ * cluster's data: a restore or a quorum recovery begins a new one. The volumes of former members
  * belong to no candidate.
  *
  * Among the volumes with one cluster ID, the volume with the newest log says who the members are.

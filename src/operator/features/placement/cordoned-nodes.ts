@@ -25,10 +25,13 @@ function isCordoned(input: PlanInput, node: ObservedNode): boolean {
   return untoleratedTaints(input, node).some(({ key }) => drainTaints.includes(key));
 }
 
-/** Why the field can have no effect; undefined if it can. */
+/**
+ * Why the operator cannot move members off cordoned nodes although the spec asks for it; undefined
+ * if it can.
+ */
 function blockerOf(input: PlanInput): string | undefined {
   if (input.observed.nodes === undefined) return 'the operator cannot read Nodes';
-  // If the members tolerate cordons, each successor could land on a cordoned node again.
+  // If the members tolerate cordons, each replacement member could land on a cordoned node again.
   const taints = [{ key: cordonKey, effect: 'NoSchedule' }];
   return untoleratedTaints(input, { taints }).length === 0
     ? 'the members tolerate cordons'
@@ -43,9 +46,9 @@ function movesMembers(input: PlanInput): boolean {
 
 /**
  * Whether the disruption budget must refuse every eviction. A drain evicts right after its cordon,
- * so the budget cannot wait for a cordon to appear. If the successor finds no room, it may be
- * waiting for the node that replaces the drained node. The drain may then go first, provided that
- * the quorum can spare a member.
+ * so the budget cannot wait for a cordon to appear. If the replacement member (the successor) finds
+ * no node, it may be waiting for the node that replaces the drained node. The drain may then go
+ * first, provided that the quorum can spare a member.
  */
 export function blocksDrains(input: PlanInput): boolean {
   const { state, nowMs } = input;
@@ -92,7 +95,10 @@ function nextOf({ cluster }: PlanInput, members: readonly MemberState[]): Member
   });
 }
 
-/** The request follows from the nodes alone, so an uncordon ends it and the successor leaves. */
+/**
+ * Replaces members on cordoned nodes. The request is derived from the nodes alone, so an uncordon
+ * ends it, and the new member is removed again.
+ */
 export const leaveCordonedNodes = requester({ order: 'Leaving', needs: ['quorum'] }, (input) => {
   if (!movesMembers(input)) return [];
   // A storage class may bind each new claim to a cordoned node, so a learner is replaced only after
@@ -114,8 +120,8 @@ export const leaveCordonedNodes = requester({ order: 'Leaving', needs: ['quorum'
 });
 
 /**
- * If the field is off, names the members that a drain would strand, and suggests the annotation
- * that moves one of them.
+ * If the operator does not move members off cordoned nodes, names the members whose volumes would
+ * be unreachable after a drain. It also suggests the annotation that replaces one of them.
  */
 export function cordonReport(input: PlanInput): Required<Pick<Report, 'warnings' | 'remedies'>> {
   const { cluster, state, settings } = input;

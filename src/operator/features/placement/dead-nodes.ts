@@ -40,7 +40,8 @@ export function strandedOutcome(
   const trouble = member.verdict.nodeProblem;
   if (trouble === undefined || !(member.identity ?? member.old)) return undefined;
   if (hasQuorum(state) && member.listed === undefined) {
-    // The scheduler's anti-affinity counts a terminating pod, and this pod never ends.
+    // The member's pod on the dead node never finishes terminating, and the scheduler's
+    // anti-affinity still counts it.
     const text = 'it is removed, but its pod keeps new members out of that zone';
     const isBlockingZone = member.pod?.nodeName && risksOf(input).some((one) => one.isAvoidable);
     return isBlockingZone ? { text, remedy: nodeRemedy(input, member) } : undefined;
@@ -75,7 +76,8 @@ export function strandedOutcome(
   const silent = all.filter(
     ({ silentSinceMs = Infinity }) => Math.abs(silentSinceMs - atMs) <= togetherMs,
   );
-  // Many silent nodes point to the network or the control plane, which a replacement cannot mend.
+  // Many silent nodes point to a fault of the network or the control plane, which replacing a
+  // member cannot mend.
   if (silent.length > 1 && 3 * silent.length >= all.length) {
     return held(`${silent.length} of ${all.length} nodes stopped responding at once`);
   }

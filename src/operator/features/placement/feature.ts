@@ -29,7 +29,8 @@ const report: Reporter = (input, _, soFar) => {
   const isNew = moving !== undefined && before?.moving === undefined;
   const { moving: __, ...past } = before ?? { moves: 0, lastMoveTime: '' };
   const moves = isNew ? { moves: past.moves + 1, lastMoveTime: isoSeconds(input.nowMs) } : past;
-  // Without a quorum no member is listed, and a move is only interrupted.
+  // Without a quorum no member is listed, so a move of a member to a better node or zone seems
+  // over. It is only interrupted.
   const isOver =
     moves.moves === 0 ||
     (moving === undefined &&
@@ -49,7 +50,8 @@ const report: Reporter = (input, _, soFar) => {
   const isRisky =
     verdict?.reason === 'NeedlessMajority' ||
     (verdict?.reason === 'TooFewNodes' && (input.observed.nodes?.size ?? 0) > 1);
-  // During a restore an old and a new member share a name, and must not share this time.
+  // During a restore an old and a new member share a name, and must not share `strandedSince`, the
+  // time at which a node problem began.
   const isRestoring = cluster.status?.restoring !== undefined;
   const members = soFar.members.map(({ strandedSince: ___, ...one }) => {
     const isStranded =
@@ -71,7 +73,10 @@ const report: Reporter = (input, _, soFar) => {
   };
 };
 
-/** Says which single failure would stop the cluster. Undefined on a platform without nodes. */
+/**
+ * Says which single failure would stop the cluster. Undefined under `etcd-ts up`, which has no
+ * nodes.
+ */
 function faultTolerant(input: PlanInput): BareCondition | undefined {
   const { observed, state } = input;
   if (observed.volumeAffinities === undefined) return undefined;
@@ -81,12 +86,13 @@ function faultTolerant(input: PlanInput): BareCondition | undefined {
     one.workload !== undefined &&
     Boolean(one.pod?.nodeName) &&
     !one.pod?.isNodeGone &&
-    // Without a login the list may be a guess, and a member that is down may have been removed.
+    // If etcd refuses the operator's login, the member list may come from the status. A member that
+    // is down may then have been removed.
     (!state.isLoginRefused || isServing(one)) &&
     !one.verdict.nodeProblem;
   if (all.some(({ old }) => old))
     return tolerance('Unknown', 'NotPlaced', 'the takeover has not placed the members yet');
-  // Without a login, a learner that is down may have been promoted.
+  // If etcd refuses the operator's login, a learner that is down may have been promoted unnoticed.
   const mayVote = state.isLoginRefused ? state.members.filter(({ listed }) => listed) : all;
   if (!hasQuorum(state) || !mayVote.every(isPlaced))
     return tolerance('Unknown', 'NotPlaced', 'not every voter runs on a ready node');

@@ -63,14 +63,17 @@ const calmMs = 60_000;
 const pauseMs = { first: 60_000, longest: 86_400_000 };
 
 /**
- * Whether a new member is down for lack of room. Any other cause would also keep the successor of a
- * lost member down, so it is reported instead.
+ * Whether a new member is down for lack of room. Any other cause would also keep the replacement of
+ * a lost member down, so it is reported instead.
  */
 export function lacksRoom({ verdict }: MemberState): boolean {
   return ['Scheduling', 'Node', 'Volume', 'Admission'].includes(verdict.cause ?? '');
 }
 
-/** A new member joins where the scheduler finds room. The move is undone if there is none. */
+/**
+ * Moves a member by replacing it. The new member joins wherever the scheduler finds room, and the
+ * move is undone if there is no room.
+ */
 export const rebalance = requester({ order: 'Optional', needs: ['quorum'] }, (input) => {
   const member = movingMember(input);
   if (!member) return [];

@@ -1,4 +1,7 @@
-/** Brings the declared quotas to the members, through a ConfigMap that their pods mount. */
+/**
+ * Brings the size limits of key prefixes (`spec.quotas`) to the members, through a ConfigMap that
+ * their pods mount.
+ */
 import type { V1ConfigMap } from '@kubernetes/client-node';
 import type { PrefixQuota } from '../../../base/reports/prefix-quotas.ts';
 import { byPrefix } from '../../../base/reports/prefix-quotas.ts';

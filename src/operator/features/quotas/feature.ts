@@ -13,8 +13,8 @@ import { declaredQuotas, hasQuotas, usagesOf, usedShareOf } from './usage.ts';
 import { quotaWarnings } from './warnings.ts';
 
 /**
- * A write of earlier quotas that has timed out may still arrive, so the ConfigMap is read for this
- * long after the last quota is removed.
+ * A write of the ConfigMap with earlier prefix quotas that has timed out may still arrive, so the
+ * ConfigMap is read for this long after the last quota is removed.
  */
 const lateWriteMs = 120_000;
 

@@ -1,4 +1,4 @@
-/** What fills a store that has raised the alarm NOSPACE. */
+/** Says which key prefixes fill a database that has raised a NOSPACE alarm. */
 import { binaryBytes } from '../../../base/text/human-bytes.ts';
 import type { PrefixUsage } from '../../api/cluster/quotas.ts';
 import type { StepInput } from '../../core/step.ts';

@@ -1,6 +1,6 @@
 /**
- * Members refuse writes to a prefix whose history fills the store, until a compaction removes that
- * history.
+ * Members refuse writes to a key prefix whose old revisions (its history) fill the database, until
+ * a compaction removes them. This is called the history limit.
  */
 import type { QuotasStatus } from '../../api/cluster/quotas.ts';
 import { isoSeconds } from '../../api/conditions.ts';

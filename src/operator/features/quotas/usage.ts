@@ -1,4 +1,6 @@
-/** What the spec declares, and what the members have counted. */
+/**
+ * The quotas of key prefixes that the spec declares, and the usage that the members have counted.
+ */
 import { type PrefixQuota, usableQuotas } from '../../../base/reports/prefix-quotas.ts';
 import { printableJson } from '../../../base/text/printable.ts';
 import { inBytes, type PrefixUsage } from '../../api/cluster/quotas.ts';
@@ -33,9 +35,10 @@ export function readUsage(counted: Counted): PrefixUsage {
 }
 
 /**
- * The usage as the leader counts it. Each member limits history by its own store, so a prefix
- * counts as limited if any member limits it. While no member answers, and in a forecast, the last
- * counts are shown with the declared sizes.
+ * The usage of each prefix, as the leader counts it. Each member decides by its own database
+ * whether a prefix has too many old revisions, so a prefix counts as limited if any member limits
+ * it. While no member answers, and in the preview of `kubectl etcd diff`, the last counts are shown
+ * with the declared sizes.
  */
 export const usagesOf = oncePer(({ cluster, observed }: StepInput): readonly PrefixUsage[] => {
   const { members = [] } = observed.quotas ?? {};

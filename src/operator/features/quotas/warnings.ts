@@ -1,6 +1,6 @@
 /**
- * The warnings about quotas. Their texts have no figure that changes with writes, because each new
- * text causes an event.
+ * The warnings about the quotas of key prefixes. Their texts have no figure that changes with
+ * writes, because each new text causes an event.
  */
 import { nearlyFullShare } from '../../../base/reports/fullness.ts';
 import { byPrefix } from '../../../base/reports/prefix-quotas.ts';
@@ -98,7 +98,8 @@ function limitedHistory(input: PlanInput): readonly Warning[] {
 }
 
 /**
- * The sizes may take half of the backend quota. The other half is for history and for other keys.
+ * Warns if the sizes in `spec.quotas` add up to more than half of the backend quota. The other half
+ * is for old revisions and for other keys.
  */
 function overcommitted(input: PlanInput): readonly Warning[] {
   const total = declaredQuotas(input.cluster).reduce((sum, one) => sum + one.sizeBytes, 0);

@@ -1,4 +1,7 @@
-/** Finds the roles that open the prefixes of several tenants, which is usually a mistake. */
+/**
+ * Finds the roles that grant access to the key prefixes of several tenants, which is usually a
+ * mistake.
+ */
 import { type Warning, warn } from '../../api/cluster/warnings.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { declaredQuotas, quoted } from './usage.ts';

@@ -11,7 +11,8 @@ import type { LostQuorum } from './lost-quorum.ts';
 
 /**
  * The recommended copy comes first. Only statuses are read, so that a slow destination cannot delay
- * a recovery. A replica gets what it lacks from its source, and is not ranked against backups.
+ * a recovery. A replica cluster gets what it lacks from its source cluster, so its backups are left
+ * out.
  */
 export function copiesOf(input: PlanInput, { best, others }: LostQuorum): DataCopy[] {
   const { cluster, state, settings } = input;

@@ -1,4 +1,7 @@
-/** What a person can do about damaged stores. */
+/**
+ * What a person can do about members whose database (store) is damaged. A salvage is a manual
+ * repair of such a database.
+ */
 
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { isReplica } from '../../api/cluster/replica.ts';

@@ -1,5 +1,6 @@
 /**
- * Names the damaged stores in the status and in events, both of members and on retained volumes.
+ * Names the damaged databases in the status and in events. They belong to members, or are on the
+ * volumes that were kept after their members were replaced.
  */
 
 import type { Warning } from '../../api/cluster/warnings.ts';
@@ -16,8 +17,8 @@ export const reportDamage: Reporter = (input) => {
       : [{ member, finding, message: `${member} has a damaged store: ${finding}` }],
   );
   const kept = keptVolumes(input);
-  // Only a quorum can tell that a member has left, so findings are kept without a quorum. A restore
-  // is the exception, because it ends all members.
+  // Only a quorum can tell that a member has left, so the recorded damage is kept while there is no
+  // quorum. A restore is the exception, because it ends all members.
   const mayReturn = state.list === undefined && formedClusterId(cluster) !== '';
   const unseen = cluster.status?.damagedStores?.filter(
     ({ member, keptVolume }) =>

@@ -11,12 +11,13 @@ declare module '../../core/action.ts' {
 }
 
 /**
- * Disarms a CORRUPT alarm, which blocks the whole cluster, once its member has left or the
- * comparison of all stores shows that it names the wrong member.
+ * Disarms a CORRUPT alarm, which blocks the whole cluster, once the member that it names has left.
+ * It also disarms the alarm if the hashes of all members' data show that it names the wrong member.
  */
 export const disarmAlarms = subReconciler({ needs: ['quorum'], goesFirst: true }, ({ state }) => {
   const members = voters(state);
-  // The alarm must stay while clients could still read the differing store.
+  // The alarm must stay while clients could still read from a member whose data differs from the
+  // others'.
   if (members.some(({ report }) => report?.store === 'alone')) return proceed;
   const areAllEqual = members.every(({ report }) => report?.store === 'as-the-others');
   const over = corruptAlarmsOf(state).filter((id) => {

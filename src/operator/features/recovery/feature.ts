@@ -182,7 +182,8 @@ function waysBack({ cluster, settings }: PlanInput, loss: QuorumLossStatus, rest
 /** What the backup still holds after a recovery from an older copy. */
 function backedUpWrites({ backedUpRevision: revision }: DataLossStatus): string {
   if (revision === undefined) return 'and there may have been none';
-  // The recovered cluster begins its own history, so `--latest` no longer reaches those writes.
+  // The recovered cluster's backups begin a new sequence of revisions (a history), so a restore
+  // with `--latest` no longer reaches those writes.
   return (
     `but the backups still hold the writes up to revision ${revision}. With --to-revision ${revision}, ` +
     '"kubectl etcd restore" takes the whole cluster there, and "kubectl etcd rewind" one prefix'

@@ -1,6 +1,7 @@
 /**
- * A member whose log has a hole cannot start, but a recovery can cut the log at the hole. The
- * member's last output says what that would keep, so the member counts as a copy of the data.
+ * A member cannot start if its WAL has a hole: a damaged part with intact records after it. But a
+ * quorum recovery can truncate the WAL at the hole. The member's last output says what that would
+ * keep, so the member counts as a copy of the data.
  */
 import { hasNoUsableMember, logHoleOf } from '../../core/lost-data.ts';
 import type { PlanInput } from '../../core/step.ts';

@@ -16,7 +16,10 @@ export type LostQuorum = {
   readonly revision: number;
   /** The other members that still have data. */
   readonly others: readonly string[];
-  /** The best log has a hole, and `logEnd` is the entry before it. */
+  /**
+   * Set if the best member's WAL has a hole, which is a damaged part in its middle. `logEnd` is
+   * then the entry before the hole.
+   */
   readonly hasLogHole?: true;
 };
 
@@ -77,8 +80,9 @@ function assess(state: ClusterState, cluster: EtcdCluster) {
 
 /**
  * Whether the quorum may still return because the survivors' member list is outdated. The status
- * shows that if it has seen a lost voter leave, or a silent member become a voter. A guessed list
- * may lack either change even if the status has not seen it.
+ * shows that if it has seen a lost voter leave, or a silent member become a voter. A guessed list,
+ * which is built from the status because no member shows its own, may lack either change without
+ * any sign of it.
  */
 function mayCompleteQuorum(
   silent: readonly MemberState[],

@@ -13,9 +13,7 @@ import { isLost, type MemberState, managedMembers, voters } from '../../core/sta
 import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 import { heldForRepeats } from './replace-damaged.ts';
 
-/**
- * Replaces a member whose data is lost or unusable with a member that has a new ID and a new disk.
- */
+/** Replaces a member whose data is lost or unusable. The new member has a new ID and a new disk. */
 export const rebuildFailed = requester({ order: 'Data', needs: ['quorum'] }, (input) =>
   managedMembers(input.state).flatMap((member) => {
     const why = isLost(member) ? describeProblem(member) : lastingCrashOf(input, member);
@@ -25,7 +23,10 @@ export const rebuildFailed = requester({ order: 'Data', needs: ['quorum'] }, (in
   }),
 );
 
-/** Deletes a kept volume that has expired. It waits until every member is healthy. */
+/**
+ * Deletes the volume of a failed member once the time for keeping it has expired. It waits until
+ * every member is healthy.
+ */
 export const deleteExpiredVolume = subReconciler(
   { order: 'Volumes', needs: ['quorum'] },
   ({ cluster, observed, state, nowMs }) => {
@@ -57,7 +58,8 @@ function lastingCrashOf({ state, nowMs }: PlanInput, member: MemberState): strin
   const { pod, workload, isLearner, isUpdated, verdict, report, old } = member;
   const isRepairable = verdict.cause === 'Crash' || verdict.cause === 'Volume';
   if (!isRepairable || !pod || report || isLearner || !(old ?? isUpdated)) return undefined;
-  // An old pod that crashes on fresh data would be retired and brought back without end.
+  // While a takeover is being undone, a pod of the old StatefulSet that crashes on fresh data would
+  // be removed and added again without end.
   if (old && state.takeover === 'GivingBack') return undefined;
   // A pod that is about to be restarted, such as for a larger volume, says nothing about the next
   // pod.

@@ -46,7 +46,8 @@ export const recoverQuorum = phaseRequester(
     const survivor = members.find((one) => one.name === name);
     const workload = survivor?.workload;
     if (survivor === undefined || workload === undefined) return proceed;
-    // A ready pod has recovered even if it does not answer, and only the gate may restart it.
+    // A ready pod has recovered even if it does not answer, and it may be restarted only after the
+    // usual quorum checks.
     const needsRestart =
       workload.recovery === confirmation
         ? !(survivor.isUpdated || isUpdatedExceptImage(input, survivor) || isServing(survivor))

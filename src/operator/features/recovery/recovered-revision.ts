@@ -1,11 +1,17 @@
-/** The revision after a recovery. The survivor bumps its revision by itself. */
+/**
+ * The revision after a recovery from a lost quorum. The surviving member bumps its revision: it
+ * adds the large number `revisionBump`, so that clients see no revision twice.
+ */
 
 import { revisionBump } from '../../../base/revision-bump.ts';
 import type { DataLossStatus, QuorumLossStatus } from '../../api/cluster/recovery.ts';
 import { isReplica } from '../../api/cluster/replica.ts';
 import type { PlanInput } from '../../core/step.ts';
 
-/** Writes alone rarely put two revisions of a cluster this far apart. */
+/**
+ * Whether `revision` is ahead of `other` by a bump. Writes alone rarely put two revisions of a
+ * cluster this far apart.
+ */
 function isBumpAhead(revision: number, other: number): boolean {
   return revision - other >= revisionBump / 2;
 }

@@ -24,12 +24,13 @@ export type Recovery = {
   readonly isCertain: boolean;
 };
 
-/** undefined as long as the quorum may come back by itself. */
+/** Returns undefined as long as the quorum may come back by itself. */
 export function recoveryOf(input: PlanInput): Recovery | undefined {
   const { cluster, state, nowMs } = input;
   // A cluster that a restore is replacing no longer needs a quorum.
   if (state.lifecycle === 'Restoring') return undefined;
-  // Both are checked, because a member may confirm the list just after reporting no leader.
+  // `hasQuorum` needs both a leader and a confirmed list, because a member may confirm the list
+  // just after reporting no leader.
   if (hasQuorum(state)) return undefined;
   const before = cluster.status?.recovery?.quorumLoss;
   const quorum = withLogHoles(input, lostQuorumOf(state, cluster));
@@ -45,8 +46,9 @@ export function recoveryOf(input: PlanInput): Recovery | undefined {
     before?.confirmation === confirmation
       ? before
       : { ...remainsOf(quorum, state), confirmation, since, phase: 'WaitingForConfirmation' };
-  // A stream may report its last changes only after the loss. An operator that has just started has
-  // not listed the backups yet, so it begins no recovery that a newer backup might rule out.
+  // A continuous backup may report its last changes only after the loss. An operator that has just
+  // started has not listed the backups yet, so it begins no recovery that a newer backup might rule
+  // out.
   const { backups, isListingBackups } = input.observed;
   const isKnown = backups !== undefined || seen.copies === undefined;
   const copies = isKnown ? copiesOf(input, quorum) : seen.copies;
@@ -95,7 +97,8 @@ function isWanted(input: PlanInput, loss: QuorumLossStatus): boolean {
   // Once members have stopped, a backup's late report must not leave the recovery half done.
   const isNewest = newerBackupOf(loss) === undefined || loss.phase === 'Recovering';
   if (given === loss.confirmation && isNewest) return true;
-  // Cutting a log loses acknowledged writes for certain, so only a person decides that.
+  // Truncating a WAL at a damaged part (a hole) loses acknowledged writes for certain, so only a
+  // person decides that.
   if (loss.hasLogHole) return false;
   return policy === 'Automatic' && nowMs - Date.parse(loss.since) >= graceWindowMs;
 }
@@ -116,8 +119,8 @@ function hasSameHole(input: PlanInput, { survivor, raftIndex }: QuorumLossStatus
 
 /**
  * Whether the survivor's log still ends where it did, for the cases in which no member list shows
- * the loss. A learner behind a closed peer port gives no list, and a guessed list lacks the lost
- * members once they have stopped.
+ * the loss. A learner behind a closed peer port gives no list, and a list that is built from the
+ * status lacks the lost members once they have stopped.
  */
 function isUnchangedWithoutList(state: ClusterState, loss: QuorumLossStatus): boolean {
   const { report, logEnd } = state.members.find(({ name }) => name === loss.survivor) ?? {};

@@ -1,4 +1,7 @@
-/** Replaces the members that have found damage in their stores, or says why a person must act. */
+/**
+ * Replaces the members that have found damage in their databases (stores), or says why a person
+ * must act.
+ */
 
 import { withRemedies } from '../../api/conditions.ts';
 import { hasUndamagedVoter } from '../../core/damage.ts';
@@ -35,7 +38,10 @@ const KEPT_VOLUMES_MAX = 3;
  */
 const LASTED_MS_MIN = 3_600_000;
 
-/** Replaces one member at a time. A learner goes first, because it blocks any successor. */
+/**
+ * Replaces one member at a time. A learner goes first, because etcd allows only one learner, so no
+ * replacement could join.
+ */
 export const replaceDamaged = requester({ order: 'Data', needs: ['quorum'] }, (input) => {
   const { cluster, state } = input;
   const damaged = ownMembers(state).filter(
@@ -53,8 +59,8 @@ export const replaceDamaged = requester({ order: 'Data', needs: ['quorum'] }, (i
 
 function replaceVoter(input: PlanInput, member: MemberState, why: string): OperationRequest {
   const { cluster, state } = input;
-  // This rank is above a canary and a takeover, which would otherwise wait for this member's
-  // health.
+  // This rank is more urgent than the first restart of an update (the canary) and than a takeover,
+  // which would otherwise wait for this member's health.
   const exchange = { kind: 'Replace', cause, rank: 'Rebuild' } as const;
   const hasSuccessor = !isMoving(state.takeover) && ownMembers(state).length > cluster.spec.size;
   const held = hasSuccessor
@@ -75,7 +81,7 @@ function replaceVoter(input: PlanInput, member: MemberState, why: string): Opera
     return isShort ? waiting(member, wait) : rebuildMember(input, member, cause, why);
   }
   const request = replaceMember(input, member, { ...exchange, why });
-  // The successor gets the leader's snapshot, so the leader must be undamaged. A damaged leader
+  // The new member gets the leader's snapshot, so the leader must be undamaged. A damaged leader
   // usually transfers the leadership by itself.
   const isLedByDamaged = state.leader?.damage && hasUndamagedVoter(state.members);
   return isLedByDamaged && !state.isLoginRefused
@@ -125,7 +131,10 @@ export function heldForRepeats(
   return member.isLearner ? { ...held, needsSuccessor: true } : held;
 }
 
-/** A failure ranks above the waits that follow from it. Requests that can act overtake both. */
+/**
+ * Builds a request that only reports. A failure ranks above the waits that follow from it, and
+ * requests that can act go before both.
+ */
 function waiting(member: MemberState, outcome: StepOutcome): OperationRequest {
   return {
     kind: 'Repair',

@@ -1,4 +1,10 @@
-/** `Following`, `Verified` and `UsersMatch`. Their messages have no figure that keeps changing. */
+/**
+ * The conditions `Following`, `Verified` and `UsersMatch` of a replica, which is a live copy of a
+ * source cluster. Their messages have no figure that keeps changing.
+ *
+ * The follower is the process that replays the source's changes on the replica. The record is the
+ * state of that replication, which the replica's members store.
+ */
 import { changedUsersText } from '../../../base/reports/different-users.ts';
 import { type BareCondition, type Cause, conditionIn, withRemedies } from '../../api/conditions.ts';
 import { formedClusterId } from '../../core/active-restore.ts';

@@ -1,4 +1,8 @@
-/** `status.replica`, with the conditions and warnings of a cluster that is or was a replica. */
+/**
+ * `status.replica`, with the conditions and warnings of a cluster that is or was a replica. A
+ * replica is a live copy of another cluster, its source, until it is promoted. The follower is the
+ * process that replays the source's changes on the replica.
+ */
 import { type ReplicaStatus, replicaStatusOf } from '../../api/cluster/replica.ts';
 import type { Warning } from '../../api/cluster/warnings.ts';
 import { isoSeconds } from '../../api/conditions.ts';
@@ -22,7 +26,8 @@ const report: Reporter = (input) => {
     const isUnread = input.cluster.spec.replica && currentClusterId(input) !== '';
     return isUnread ? { conditions: [roleUnread] } : {};
   }
-  // While a new seed is made, these conditions would be about a cluster that has stopped.
+  // While the source is being copied afresh, these conditions would be about a cluster that has
+  // stopped.
   const hasConditions = roleOf(input) === 'Replica' && currentClusterId(input) !== '';
   const { warnings, events } = persistentWarnings(input, warningsOf(input, status));
   return {
@@ -42,15 +47,16 @@ function statusOf(input: PlanInput): ReplicaStatus | undefined {
   if (role === 'Promoted') {
     const done = seen?.record?.promotion;
     const promotion = done ? promotionOf(done) : before?.promotion;
-    // The follower forgets a late write when it restarts, so the status keeps it until the spec no
-    // longer names the source.
+    // A late write is one that the source took after the promotion. The follower forgets it when it
+    // restarts, so the status keeps it until the spec no longer names the source.
     const latePutRevision =
       input.cluster.spec.replica &&
       (before?.latePutRevision ?? input.observed.follower?.report?.latePutRevision);
     return { clusterID, role, sourceClusterID, promotion, latePutRevision };
   }
   const promotion = requestStatus(input);
-  // A withdrawn request may have been carried out, until a quorum says otherwise.
+  // A request for a promotion may have been carried out although it was withdrawn. Only a quorum
+  // can rule that out.
   const mayBePromoted = seen?.isConfirmed
     ? seen.record?.request?.reason === ''
     : before?.role === 'Promoting';

@@ -8,7 +8,10 @@ import { serverSecretName, tlsFiles, tlsMountPath } from '../../resources/tls-na
 import { backupLabels, backupPod, withLiveness } from '../backup/backup-pod.ts';
 import type { FollowerPlan } from './observed.ts';
 
-/** Selects a follower's pod; the value is the name of its cluster. */
+/**
+ * Selects the pod of a follower: the process that replays a source cluster's changes on a replica
+ * cluster. The label's value is the name of the replica.
+ */
 export const followerLabel = 'etcd-ts.dev/follower-of';
 
 export function followerName({ metadata }: EtcdCluster): string {
@@ -75,7 +78,7 @@ export function followerDeployment(
     spec: {
       replicas: 1,
       revisionHistoryLimit: 0,
-      // Two followers do no harm, and a pod on a dead node must not hold up its successor.
+      // Two followers do no harm, and a pod on a dead node must not hold up the next pod.
       strategy: { type: 'RollingUpdate', rollingUpdate: { maxSurge: 1, maxUnavailable: 1 } },
       selector: { matchLabels },
       template: withLiveness(pod, failedProbesMax),

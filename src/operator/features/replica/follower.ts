@@ -1,5 +1,7 @@
 /**
- * Runs the follower while the cluster is a replica, and after its promotion to watch the source.
+ * Runs the follower, the process that replays a source cluster's changes on a replica cluster.
+ * After the replica's promotion the follower keeps running, to watch for writes at the former
+ * source.
  */
 
 import { needsRootLogin, rootSecret } from '../../api/cluster/users.ts';

@@ -1,7 +1,9 @@
 /**
- * Handles `spec.replica.promote.force`. The operator promotes by itself. But if a follower runs,
- * the operator first asks it whether the source is alive and ahead. The question and the answer are
- * stored in the replica's record, so they survive a restart of the operator.
+ * Handles `spec.replica.promote.force`, which makes a replica cluster writable without its source
+ * cluster's help. The operator promotes by itself. But if the follower runs, which is the process
+ * that replays the source's changes, the operator first asks it whether the source is alive and
+ * ahead. The question and the answer are stored in the replica's own data (its record), so they
+ * survive a restart of the operator.
  */
 import { type Action, event } from '../../core/action.ts';
 import { membersToCall } from '../../core/state.ts';

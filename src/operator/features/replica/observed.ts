@@ -9,15 +9,19 @@ declare module '../../core/action.ts' {
     'run-follower': { readonly follower: FollowerPlan; readonly hash: string };
     'stop-follower': { readonly uid: string };
   }
-  /** Calls to the replica. Each is one log entry, which has no effect if it is repeated. */
+  /**
+   * Calls to a replica cluster, which is a live copy of a source cluster. Each call is one log
+   * entry, which has no effect if it is repeated. The follower is the process that replays the
+   * source's changes on the replica.
+   */
   interface FeatureActions {
     /** Asks the follower for a planned promotion, or whether it objects to a forced promotion. */
     'request-promotion': Call & { readonly sourceId: string; readonly request: PromotionRequest };
     /** Closes an open request, so that it can never promote. */
     'refuse-promotion': FeatureActions['request-promotion'];
     /**
-     * The bump counts from `seenRevision` if the replica's and the source's revisions are both
-     * lower.
+     * Promotes without the source. The promotion adds a large number to the revision, and counts
+     * from `seenRevision` if the replica's and the source's revisions are both lower.
      */
     'force-promotion': Call & { readonly seenRevision: number; readonly atMs: number };
   }
@@ -42,7 +46,10 @@ export type ObservedRole = {
   readonly record: ReplicaRecord | undefined;
 };
 
-/** proto/replicapb/replica.proto explains the fields. Times are by the follower's clock. */
+/**
+ * The state of the replication, as the replica's members store it. proto/replicapb/replica.proto
+ * explains the fields. Times are by the follower's clock.
+ */
 export type ReplicaRecord = {
   readonly sourceId: string;
   readonly sourceRevision: number;
@@ -84,7 +91,10 @@ export type PromotionRequest = {
 /** Enough to render the follower's Deployment, or to start its process. */
 export type FollowerPlan = {
   readonly source: ReplicaSource;
-  /** A new seed gets a new follower. */
+  /**
+   * The replica's cluster ID. It changes when the source is copied afresh, which restarts the
+   * follower.
+   */
   readonly clusterId: string;
   readonly endpoints: readonly string[];
   /** Whether the replica's client port has TLS. */

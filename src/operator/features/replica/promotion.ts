@@ -1,6 +1,8 @@
 /**
- * `spec.replica.promote`. For a planned promotion the operator writes a request into the replica,
- * and the follower, which reaches the source, makes one attempt.
+ * Handles `spec.replica.promote`, which turns a replica (a live copy of a source cluster) into a
+ * cluster that takes writes. For a planned promotion the operator writes a request into the
+ * replica's record, the replication state that its members store. The follower, which is the
+ * process that replays the source's changes, then makes one attempt.
  */
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import type { PromotionStatus } from '../../api/cluster/replica.ts';
@@ -96,7 +98,8 @@ export const promote = requester({ order: 'First', notDuring: 'Restoring' }, (in
   const outcome = asked ? planPromotion(input, asked, withdrawal) : settle(input);
   // A refusal only tells a person what to do, and holds no other work up.
   const rank = outcome.then === 'fail' ? 'Last' : 'Promote';
-  // Without a quorum the repair reports instead, because it knows the cause and what helps.
+  // Without a quorum, the wait for the quorum is reported instead, because it names the cause and
+  // what helps.
   if (rank === 'Promote' && !hasQuorum(input.state)) return [];
   return requested(
     { kind: 'Promote', cause, rank, phase: 'Verifying', ...(asked && { withdrawal }) },
@@ -179,7 +182,8 @@ function retries(input: PlanInput, asked: Promote, reason: string): Suggestion[]
 }
 
 /**
- * No earlier value has this number, provided that the numbers came from here or from the plugin.
+ * The next value of `attempt`. No earlier request has this number, provided that the numbers came
+ * from this function or from the kubectl plugin.
  */
 function nextAttempt({ cluster }: PlanInput, asked: Promote): number {
   return Math.max(cluster.metadata.generation, (asked.attempt ?? 0) + 1);

@@ -1,5 +1,7 @@
 /**
- * Refuses what a manifest may not do to a replica, and `spec.replica` on a cluster that has data.
+ * Refuses what a manifest may not do to a replica, and refuses `spec.replica` on a cluster that has
+ * data. A replica is a live copy of a source cluster. It begins with a seed, which is a full copy
+ * of the source's data.
  */
 import { isReplica } from '../../api/cluster/replica.ts';
 import { seedOf } from '../../api/cluster/restore.ts';
@@ -13,7 +15,7 @@ import type { PlanInput } from '../../core/step.ts';
 import { askedImage, predatesReplicas } from '../../core/template/image.ts';
 import { roleOf } from './role.ts';
 
-/** These only tell a person what to do, and hold no other work up. */
+/** These refusals only tell a person what to do, and hold no other work up. */
 export const refuseForReplica = requester({ order: 'Last' }, (input) => {
   const cause = notAReplica(input) ?? refusedRestore(input) ?? oldImage(input);
   if (cause === undefined) return [];
@@ -104,7 +106,7 @@ export function seedRefusal(input: PlanInput): Cause | undefined {
   });
 }
 
-/** A seed is reported after its first failure, although its pod keeps trying. */
+/** Reports a seed that has failed once, although its pod keeps trying. */
 export function failedSeed({ cluster, observed, settings, state }: PlanInput): Cause | undefined {
   if (state.hasFormed || seedOf(bootstrapSource(cluster)) === undefined) return undefined;
   const failed = observed.pods.find(

@@ -1,6 +1,7 @@
 /**
- * The remedies for a replica that does not follow, by the reason code of its stop or of its
- * follower's problem.
+ * The commands that the status suggests for a replica cluster that does not follow its source
+ * cluster. They depend on a reason code from the follower, the process that replays the source's
+ * changes.
  */
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
@@ -8,8 +9,8 @@ import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { PlanInput } from '../../core/step.ts';
 
 /**
- * For each reason code, when a new seed is the right remedy. A later release may have further
- * codes.
+ * For each reason code, when the right remedy is to copy the source afresh. A later release may
+ * have further codes.
  */
 const reseedConditions: Readonly<Record<string, string>> = {
   Gap: 'once the source keeps its history for longer than the follower may be away',

@@ -1,7 +1,10 @@
 /**
- * The requests for a promotion in the replica's record. The record has room for one request. So a
- * request's ID also lists the hashes of the earlier values of `spec.replica.promote` that asked for
- * a planned promotion, newest first.
+ * The requests to promote a replica cluster, so that it takes writes. They are stored in the
+ * replica's record, the replication state that its members keep. The follower, which is the process
+ * that replays the source cluster's changes, answers them.
+ *
+ * The record has room for one request. So a request's ID also lists the hashes of the earlier
+ * values of `spec.replica.promote` that asked for a planned promotion, newest first.
  */
 import type { ReplicaSpec } from '../../api/cluster/replica.ts';
 import { contentHash } from '../../resources/content-hash.ts';
@@ -13,7 +16,7 @@ export type Promote = NonNullable<ReplicaSpec['promote']>;
  * How many values the record remembers, because a rollback in Git may bring an earlier value back.
  */
 const valuesMax = 16;
-/** The prefix of the part of an ID that has the value and the time of a forced request. */
+/** Marks the part of a request's ID that holds the hash and the time of a forced promotion. */
 const forcedPrefix = 'force:';
 
 /** The follower's only answer that refuses a forced promotion. */

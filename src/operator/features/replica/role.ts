@@ -1,6 +1,7 @@
 /**
- * The cluster's role. The members' data decides it, and the status remembers it while the members
- * are silent.
+ * The cluster's role: a replica (a live copy of another cluster), a promoted replica, or an
+ * ordinary primary. The members' data decides it, and the status remembers it while the members are
+ * silent.
  */
 import { type ReplicaStatus, replicaStatusOf } from '../../api/cluster/replica.ts';
 import { formedClusterId } from '../../core/active-restore.ts';

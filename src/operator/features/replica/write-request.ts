@@ -2,7 +2,11 @@ import { membersToCall } from '../../core/state.ts';
 import { act, type PlanInput, type StepOutcome } from '../../core/step.ts';
 import type { PromotionRequest, ReplicaRecord } from './observed.ts';
 
-/** How often the operator polls for the follower's answer. Clients cannot write meanwhile. */
+/**
+ * How often the operator polls for the answer to a request for a promotion. The answer comes from
+ * the follower, the process that replays the source cluster's changes. Clients cannot write
+ * meanwhile.
+ */
 export const lookMs = 100;
 
 const descriptions = {
@@ -10,7 +14,10 @@ const descriptions = {
   'refuse-promotion': 'closing the request for a promotion',
 };
 
-/** Puts a request into the replica's record, or closes the request that is there. */
+/**
+ * Puts a request into the replica's record (the replication state that its members store), or
+ * closes the request that is there.
+ */
 export function writeRequest(
   { state }: PlanInput,
   { sourceId }: ReplicaRecord,

@@ -36,7 +36,8 @@ const report: Reporter = (input, outcome, { phase }) => {
       ...(blocker === undefined ? [] : warn('RestoreNotStarted', blocker)),
     ],
     events: restoreNotices(input, outcome),
-    // A restore begins only once the status records that its trial has passed.
+    // A restore begins only once the status records that a trial restore into temporary space has
+    // succeeded.
     isUrgent: restoring !== undefined && !input.cluster.status?.restoring,
   };
 };
@@ -61,10 +62,14 @@ function withReplacedId(input: StepInput): StepInput {
   return { ...input, cluster: { ...cluster, status } };
 }
 
-/** The restore result appears only on the founder's first pod, so the status keeps it. */
+/**
+ * The restore result appears only on the first pod of the member that restored the backup, so the
+ * status keeps it.
+ */
 function restoredOf({ cluster, observed }: PlanInput): RestoredStatus | undefined {
   const founder = observed.pods.find(({ restored }) => restored !== undefined);
-  // A seed reports only its cluster's ID, and is no backup.
+  // A replica cluster's first copy of its source reports only a cluster ID, and is not a restored
+  // backup.
   const seen = cluster.spec.replica && !founder?.restored?.backup ? undefined : founder?.restored;
   const before = cluster.status?.restored;
   return seen === undefined || seen.clusterID === before?.clusterID ? before : seen;

@@ -3,9 +3,10 @@ import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 
 /**
- * A manifest that names a history stays in Git. The next rebuild from that manifest restores the
- * same history, and leaves out all that was written since. The cluster is healthy, so only this
- * warning shows the loss.
+ * Warns if the restore has left out later backups. Backups are grouped into histories, and every
+ * restore begins a new history. A manifest that names a history stays in Git. A cluster that is
+ * created again from that manifest restores the same history, and lacks all that was written since.
+ * The cluster is healthy, so only this warning shows the loss.
  */
 export const laterHistory: Reporter = (input, _, { clusterID }) => {
   const report = persistentWarning(input, 'LaterHistory', warningOf(input, clusterID));
@@ -32,7 +33,8 @@ function warningOf({ cluster, settings }: PlanInput, replaces: string) {
   // The command would overwrite a restore that is already asked for.
   if (spec.restore?.replaces === replaces) return what;
   const keep = `To keep this data, remove ${pins.join(' and ')} from spec.bootstrap.restore`;
-  // A restore in place would bring every tenant's keys.
+  // Only one key prefix was restored. A restore in place cannot be limited to a prefix, and would
+  // bring every tenant's keys.
   if (source.keyPrefix !== undefined) return `${what}. ${keep}`;
   const fields = { replaces, history: later.history, clusterID: later.clusterID, latest: true };
   // The usual command copies spec.bootstrap.restore, and would still name the earlier history's

@@ -11,7 +11,8 @@ import { destinationKey } from '../../resources/destination-access.ts';
 export function withNamedBackups(input: StepInput): StepInput {
   const { spec, status } = input.cluster;
   const { restorable } = input.observed;
-  // An EtcdBackup may be deleted during the restore, so the status remembers the trial's source.
+  // An EtcdBackup may be deleted during the restore, so the status remembers where the backup is
+  // stored.
   const found = <Source extends RestoreSource>(source: Source): Source =>
     resolvedSource(source, restorable, status?.restoring?.source);
   const { bootstrap, restore } = spec;

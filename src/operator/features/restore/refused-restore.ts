@@ -1,4 +1,8 @@
-/** The first member has refused to restore, and has given a reason code. A person must act. */
+/**
+ * Reports that the first member has refused to restore, and what a person can do. The member gives
+ * a reason code. For example, the destination may hold no backup, or several histories (unbroken
+ * sequences of revisions) to choose from.
+ */
 import { describeHistory } from '../../../base/reports/history-summary.ts';
 import type { RestoreChoice } from '../../../base/reports/restore-refusal.ts';
 import { bytesOf } from '../../../base/text/quantity.ts';
@@ -40,8 +44,9 @@ function ambiguous(
 }
 
 /**
- * The decision is recorded in the destination, because in the manifest it would also affect later
- * rebuilds.
+ * Suggests the commands that leave exactly one history that is not given up. That decision is
+ * recorded at the backups' destination, because in the manifest it would also affect any later
+ * restore from that manifest.
  */
 function undecided(
   { cluster, settings }: PlanInput,
@@ -63,7 +68,8 @@ function undecided(
 }
 
 /**
- * The annotation has the EtcdCluster's UID, so it cannot affect a rebuild even if it gets into Git.
+ * Suggests the annotation that allows an empty start. It has the EtcdCluster's UID, so it cannot
+ * affect a recreated cluster even if it gets into Git.
  */
 function empty({ cluster, settings }: PlanInput, refusal: string): Cause {
   const message =

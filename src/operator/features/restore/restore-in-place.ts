@@ -25,9 +25,10 @@ import { restoringOf } from './restore-trial.ts';
 const firstPodMsMax = 5_000;
 
 /**
- * Shuts down the old cluster once the trial of `spec.restore` has passed (try-restore.ts): it stops
- * every member, then sets every volume aside. The bootstrap steps do the rest. All members stop at
- * once, because a remaining quorum would acknowledge writes that are about to be discarded.
+ * Shuts down the old cluster once a trial restore of `spec.restore` has succeeded (try-restore.ts).
+ * It stops every member, and then marks every volume as replaced. The bootstrap steps then start
+ * the founder, the one member that restores the backup. All members stop at once, because a
+ * remaining quorum would acknowledge writes that are about to be discarded.
  *
  * The recorded cluster id does not change here, so a restarted operator resumes this step. Members
  * and volumes carry marks that show whether they belong to the new cluster.
@@ -140,7 +141,8 @@ function noWayBack(input: PlanInput): StepOutcome {
     `cluster ${clusterID} is being replaced by ${seedOf(source) ? 'a new seed' : 'a backup'}, which can no longer be reverted: put ` +
     `${restoreRequest(source).field} back until status.clusterID has changed`;
   const failure = fail('Restoring', message);
-  // The `reseeds` value that was removed no longer fits if a promotion has been asked for since.
+  // For a replica cluster, the user cannot just put the removed `reseeds` value back: it no longer
+  // fits if a promotion has been asked for since.
   return seedOf(source) ? withRemedies(failure, reseedRemedy(input, 'it')) : failure;
 }
 
@@ -184,9 +186,9 @@ function doubtAbout(input: PlanInput, made: readonly ObservedVolume[]): StepOutc
 
 /**
  * Whether the founder may serve at any moment, or an earlier pod of the founder may have served
- * while the operator was away. The result of its restore answers both, because a restore fails only
- * on a volume without data. A pod that cannot start answers nothing, and does not delay the return
- * to the old cluster.
+ * while the operator was away. The result of the founder's restore settles both questions, because
+ * a restore fails only on a volume without data. A pod that cannot start gives no result, and does
+ * not delay the return to the old cluster.
  */
 function isUndecided({ workload, pod, volume }: MemberState, nowMs: number): boolean {
   if (pod?.container.state === 'running') return true;

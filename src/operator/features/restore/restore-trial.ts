@@ -15,9 +15,10 @@ import { isReseedRefused } from '../replica/refusals.ts';
 import { missingBackup } from './named-backups.ts';
 
 /**
- * Computes `status.restoring`, which is set once a trial has passed; until then the members keep
- * serving. A changed source needs a new trial only while an old member remains. After the last old
- * member has stopped, a trial would only prolong the outage.
+ * Computes `status.restoring`, which is set once a trial restore of the backup into temporary space
+ * has succeeded; until then the members keep serving. A changed source needs a new trial only while
+ * an old member remains. After the last old member has stopped, a trial would only prolong the
+ * outage.
  */
 export function restoringOf(input: PlanInput): RestoringStatus | undefined {
   const { cluster, observed } = input;
@@ -27,7 +28,8 @@ export function restoringOf(input: PlanInput): RestoringStatus | undefined {
   const isOver = observed.workloads.every(
     ({ isBeingDeleted, bootstrap }) => isBeingDeleted || isOfRestoredCluster(cluster, bootstrap),
   );
-  // The founder's pod shows that it has run only while the pod exists, so the status records it.
+  // Only the pod of the restoring member shows that the member has run, and that pod may be
+  // deleted. So the status records it.
   if (known !== undefined && isOver)
     return successorMayHaveServed(input) ? { ...known, mayHaveServed: true } : known;
   const restore = requestedRestore(cluster);
@@ -39,7 +41,8 @@ export function restoringOf(input: PlanInput): RestoringStatus | undefined {
   if (trial?.state !== 'passed' || trial.hash !== hash || trial.claimRefusal) return undefined;
   const { replaces, ...source } = restore;
   const voters = known?.voters ?? longestKnownFirst(cluster);
-  // A seed needs no bump, but a backup that later takes the seed's place does.
+  // A replica cluster's copy of its source needs no revision bump, but a backup that later takes
+  // that copy's place does.
   return { replaces, source: { ...source, ...bumpBase(cluster) }, voters };
 }
 
@@ -56,8 +59,9 @@ function longestKnownFirst({ status }: StepInput['cluster']): readonly string[] 
 }
 
 /**
- * A cluster that was restored or recovered is a whole bump ahead of older backups. The next bump
- * must count from its revision, or clients would see revisions repeat and keep stale caches.
+ * A restore or a quorum recovery bumps the revision by the large number `revisionBump`. Such a
+ * cluster is that far ahead of its older backups. So the next bump must count from the cluster's
+ * revision, or clients would see revisions repeat and keep stale caches.
  */
 function bumpBase({ status }: StepInput['cluster']): { readonly bumpFrom?: number } {
   const { members = [], restored, recovery, highestRevision = 0 } = status ?? {};

@@ -28,8 +28,8 @@ export const revisionDrop: Reporter = (input, _, soFar) => {
   // because it may belong to the new cluster.
   const restore = activeRestore(cluster);
   const leader = restore ? undefined : state.leader;
-  // The new cluster may itself be replaced before it has answered, but it began at least one bump
-  // higher.
+  // The new cluster may itself be replaced before it has answered, but it began at least
+  // `revisionBump` revisions higher.
   const start = restore?.bumpFrom === undefined ? 0 : restore.bumpFrom + revisionBump;
   const known = isSameCluster ? highestOf(input) : start;
   const highestRevision = Math.max(known, leader?.report?.revision ?? 0);
@@ -126,7 +126,8 @@ function settledRevision({ cluster, state: { leader } }: PlanInput): number | un
  */
 function droppedFromOf(input: PlanInput): number | undefined {
   const { cluster } = input;
-  // A replica gets the same revisions from its source again.
+  // A replica cluster loses nothing, because it gets the same revisions from its source cluster
+  // again.
   if (formedClusterId(cluster) === '' || isReplica(cluster)) return undefined;
   const { highestRevision = 0, revisionDroppedFrom: recorded } = cluster.status ?? {};
   const revision = settledRevision(input);

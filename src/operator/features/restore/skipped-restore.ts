@@ -3,9 +3,9 @@ import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 
 /**
- * Kept volumes take precedence over `spec.bootstrap.restore`, because they may have later data than
- * any backup. Their owner may have wanted to get rid of that data, so the status says what has
- * happened.
+ * Volumes that an earlier cluster of this name has left take precedence over
+ * `spec.bootstrap.restore`, because they may have later data than any backup. Their owner may have
+ * wanted to get rid of that data, so the status says what has happened.
  */
 export const skippedRestore: Reporter = (input, _, { clusterID }) => {
   const report = persistentWarning(input, 'RestoreSkipped', warningOf(input, clusterID));
@@ -17,7 +17,8 @@ function warningOf({ cluster, state, settings }: PlanInput, replaces: string) {
   const source = spec.bootstrap?.restore;
   if (source === undefined || replaces === '' || status?.restored?.clusterID === replaces)
     return undefined;
-  // A replica does not begin with that backup, and has the data of its source.
+  // A replica cluster does not begin with that backup, because it has the data of its source
+  // cluster.
   if (spec.replica ?? status?.replica) return undefined;
   const what = `spec.bootstrap.restore was skipped: cluster ${replaces} has the data of volumes that an earlier cluster left`;
   // The data outlasts the adopted volumes, so the warning itself is the record that it was skipped.

@@ -13,9 +13,9 @@ import { missingBackup } from './named-backups.ts';
 import { restoreBlocker, trialOf } from './restore-trial.ts';
 
 /**
- * Runs a trial restore before `spec.restore` stops any member. Meanwhile the
- * cluster keeps serving and being reconciled. A trial is removed once it is no longer wanted or its
- * result is in the status.
+ * Runs a trial, which restores the backup into temporary space, before `spec.restore` stops any
+ * member. Meanwhile the cluster keeps serving and being reconciled. A trial is removed once it is
+ * no longer wanted or its result is in the status.
  */
 export const tryRestore = subReconciler({ order: 'Objects', goesFirst: true }, (input) => {
   const { cluster, observed, state } = input;
@@ -37,8 +37,8 @@ export const tryRestore = subReconciler({ order: 'Objects', goesFirst: true }, (
   if (trial === undefined) return act('Restoring', begin(false));
   if (trial.isBeingDeleted || trial.uid === '') return proceed;
   const end = { kind: 'end-trial', uid: trial.uid } as const;
-  // The trial would keep that member's next pod off its node, so it starts over on another member's
-  // node.
+  // A trial on the node of a member that has no pod now would keep that member's next pod off the
+  // node. So the trial starts over on another member's node.
   const isBlockingNode = trial.nodeName !== undefined && !nodes.includes(trial.nodeName);
   if (isOpen || isBlockingNode || trialOf(input) === undefined) return act('Restoring', [end]);
   // The members' own requests are known to satisfy the namespace's LimitRange.

@@ -29,7 +29,7 @@ const report: Reporter = (input) => {
 
 /**
  * What the members report about their image, once all of them run it. The recorded values are kept
- * while the streams are closed.
+ * while the members are not reporting.
  */
 function reportedOf(input: PlanInput) {
   const { cluster, observed, state } = input;

@@ -15,8 +15,9 @@ import { firstBy, isHealthy, isInMemory, type MemberState, ownMembers } from '..
 import type { PlanInput, Reporter } from '../../core/step.ts';
 
 /**
- * `TIME BYTES`: the start of the member's process, and the first limit that was seen with it. The
- * manifest does not tell, because an autoscaler may have set another limit at admission.
+ * Returns `TIME BYTES`: when the member's process started, and the first memory limit that was seen
+ * for that process. The limit in the manifest is not used, because an autoscaler may have set
+ * another limit at admission.
  */
 function startedWith({ cluster }: PlanInput, { name, pod }: MemberState): string | undefined {
   if (pod?.container.state !== 'running') return undefined;

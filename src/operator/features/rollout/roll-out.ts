@@ -53,7 +53,10 @@ import { staysDown } from '../upgrades/judge-members.ts';
 
 const askedRestart = 'the requested restart';
 
-/** Requests what brings each member to the template: a restart, or else a replacement. */
+/**
+ * Requests a restart, or else a replacement, of each member that lacks the wanted template (image,
+ * options and pod settings).
+ */
 export const rollOut = requester({ order: 'Template', needs: ['formed'] }, (input) => {
   const { cluster, state } = input;
   const members = keptMembers(state).filter(
@@ -86,8 +89,8 @@ export const rollOut = requester({ order: 'Template', needs: ['formed'] }, (inpu
 });
 
 /**
- * How a member gets the template. `exchange` adds a successor first, and `rebuild` removes the
- * member first.
+ * How a member gets the template. `exchange` adds a new member (the successor) first, and `rebuild`
+ * removes the member first.
  *
  * A member needs a successor if it is in memory, if no node both reaches its volume and fits the
  * new template, or if the wanted image cannot open its data. In that last case the member first
@@ -120,7 +123,7 @@ function updateMethod(
   if (isServing(member)) return 'exchange';
   const { givenImage, isUnstarted } = dataImageOf(input, member);
   const isNamed = cluster.status?.update?.failedMember === member.name;
-  // An open stream shows that the member runs, even if it has missed one call.
+  // An open Failover.Observe stream shows that the member runs, even if it has missed one call.
   const isSilent = (member.report ?? member.logEnd) === undefined;
   const hasFailed = givenImage
     ? isUpdatedExceptImage(input, member) && (isUnstarted === true || staysDown(input, member))
@@ -150,8 +153,8 @@ function nextRestart(
     restartOf(input, member, permit),
   );
   const phase = outcome.then === 'act' ? 'Starting' : 'Waiting';
-  // The labels of a restore may keep the founder out of the members' service mesh, so it restarts
-  // before any member joins.
+  // The member that has restored a backup has the pod labels of a restore, which may keep it out of
+  // the members' service mesh. So it restarts before any member joins.
   const isFounder = usesRestoreIdentity(member.workload?.templateHash ?? '');
   const founder = isFounder && ({ kind: 'Restore', cause: 'Backup', rank: 'Repair' } as const);
   // Fewer than three voters cannot spare a member, so a cluster that is growing to three grows
@@ -184,7 +187,8 @@ function nodeRemedy(input: PlanInput, member: MemberState): Suggestion | undefin
 }
 
 /**
- * A recorded restart lasts until its member is healthy. The gate holds the next restart meanwhile.
+ * A recorded restart lasts until its member is healthy. The quorum checks (gate.ts) hold the next
+ * restart back meanwhile.
  */
 function awaitRestart(
   { cluster }: PlanInput,

@@ -7,10 +7,10 @@ import { act, fail, proceed, type StepOutcome, subReconciler, waitFor } from '..
 import { awaitChoice } from './outdated-volumes.ts';
 
 /**
- * Adopts the kept volumes when a cluster is recreated under its old name. Names, claims and peer
- * addresses are unchanged, so each member recognises its data. All volumes are adopted before any
- * member starts. Each is marked with its origin, so a restarted operator adopts the rest of the
- * same cluster.
+ * Adopts the volumes that an earlier cluster has left, when a cluster is recreated under its old
+ * name. Names, claims and peer addresses are unchanged, so each member recognises its data. All
+ * volumes are adopted before any member starts. Each is marked with its origin, so a restarted
+ * operator adopts the rest of the same cluster.
  */
 export const adoptVolumes = phaseRequester(
   { kind: 'Bootstrap', cause: 'KeptVolumes', phase: 'Waiting' },

@@ -7,7 +7,7 @@ import { defaultQuotaBytes, volumeBytesFor } from '../../resources/store-quota.t
 
 /**
  * Returns a sufficient size, if a new member on a volume of `volumeBytes` would lack room for the
- * store.
+ * database.
  */
 export function neededSize({ state }: PlanInput, volumeBytes: number): string | undefined {
   const dataBytes = Math.max(0, ...state.members.map(({ report }) => report?.dbSizeInUse ?? 0));

@@ -35,8 +35,9 @@ const report: Reporter = (input) => {
 };
 
 /**
- * Reports failed volume expansions first, then the members' full volumes and storage warnings.
- * Those arrive on the failover streams, so the condition is Unknown without them.
+ * Reports failed volume expansions first, then the members' full volumes and storage warnings. The
+ * members send those on their Failover.Observe streams, so the condition is Unknown until a member
+ * has reported.
  */
 export function storageHealthy(input: PlanInput): BareCondition {
   const type = 'StorageHealthy';

@@ -12,7 +12,7 @@ export const modifyVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] 
   const { spec, status } = input.cluster;
   const { storageClassName, volumeAttributesClassName: wanted } = spec.storageSpec;
   // Volumes whose members are moving to another storage class may have another driver, and are
-  // skipped. This waits until the status lists them.
+  // skipped. So this step waits until the status lists those volumes.
   if (wanted === undefined || status?.storage?.storageClassName !== storageClassName)
     return proceed;
   for (const { name, volume } of keptMembers(input.state)) {

@@ -14,8 +14,8 @@ import { waitingReport, windowWait } from '../maintenance/windows.ts';
 import { neededSize } from './copy-limit.ts';
 
 /**
- * The volumes that their members must leave. A claim can neither change its class nor shrink, so
- * its member is replaced.
+ * Marks the volumes that their members must leave. A claim can neither change its class nor shrink,
+ * so its member is replaced.
  *
  * Only a change of the manifest marks volumes. Volumes that differed before, such as after an
  * upgrade of the operator or a restore, stay. A webhook that alters every new claim therefore
@@ -85,7 +85,10 @@ export const moveVolumes = requester({ order: 'Volumes', needs: ['quorum', 'disk
   ];
 });
 
-/** A deleted claim lasts as long as its pod, so its member serves until a successor votes. */
+/**
+ * A deleted claim lasts as long as its pod, so its member serves until the member that replaces it
+ * votes.
+ */
 export const leaveDeletedClaims = requester({ needs: ['quorum'] }, (input) =>
   ownMembers(input.state)
     .filter(isOnTerminatingClaim)

@@ -8,9 +8,9 @@ const expansionTimeout = '10m';
 
 /**
  * Suggests how to expand a volume that must be unused during the expansion. A restart is not
- * enough, because the new pod mounts the volume at once. The command uses a fence, so the operator
- * checks the quorum when the command runs. It starts the member again even if the volume has not
- * grown.
+ * enough, because the new pod mounts the volume at once. The command stops the member through
+ * `spec.fencedMembers` (a fence), so the operator checks the quorum when the command runs. The
+ * command starts the member again even if the volume has not grown.
  */
 export function offlineExpansion({ cluster, state, settings }: PlanInput): readonly Suggestion[] {
   // The command's last step would also end a hibernation or a fence that is already in the spec.

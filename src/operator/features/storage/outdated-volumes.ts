@@ -1,7 +1,9 @@
 /**
- * Kept volumes take precedence over `spec.bootstrap.restore`, because they may have later data than
- * any backup. But if a rebuild elsewhere has continued from their data, they would serve old data.
- * A restore drill that writes backups looks the same, so a person chooses.
+ * Volumes that an earlier cluster of this name has left (kept volumes) take precedence over
+ * `spec.bootstrap.restore`, because they may have later data than any backup. But a cluster
+ * elsewhere may have been restored from their backups and taken writes since. The kept volumes
+ * would then serve old data. A test restore that writes its own backups looks the same, so a person
+ * chooses.
  */
 import { describeHistory } from '../../../base/reports/history-summary.ts';
 import { type RestoreSource, takesLatest } from '../../api/cluster/restore.ts';

@@ -12,7 +12,8 @@ export const applyRetention = subReconciler(
   { order: 'Data', goesFirst: true },
   ({ cluster, observed }) => {
     const isOwned = cluster.spec.storageSpec.retentionPolicy.whenDeleted === 'Delete';
-    // During a deletion a volume may still be saved from it, but no further volume is added to it.
+    // While the cluster is being deleted, a volume may still lose its owner reference, and so be
+    // saved. But no volume gets an owner reference then.
     if (isOwned && cluster.metadata.isBeingDeleted) return proceed;
     const changed = observed.volumes.filter(
       (volume) =>

@@ -1,6 +1,7 @@
 /**
- * A takeover reads objects that anyone in the namespace may have written. These bounds are far
- * above any installation of etcd, and keep a crafted object from exhausting the operator's memory.
+ * A takeover, which migrates an existing etcd StatefulSet to the operator, reads objects that
+ * anyone in the namespace may have written. These bounds are far above any installation of etcd,
+ * and keep a crafted object from exhausting the operator's memory.
  */
 export const takeoverBounds = {
   replicas: 64,

@@ -1,6 +1,7 @@
 /**
  * Lists the writes that a planned takeover will make to the old cluster's Kubernetes objects, such
- * as its StatefulSet, so that they can be tried in a dry run.
+ * as its StatefulSet, so that they can be tried in a dry run. A takeover migrates an existing etcd
+ * StatefulSet to the operator.
  */
 
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
@@ -15,7 +16,7 @@ import { returnPod } from './return-pod.ts';
 
 type LaterWrites = {
   readonly forward: readonly TakeoverAction[];
-  /** Only `giveBack` needs these. */
+  /** The writes that are needed only to undo the takeover (`giveBack`). */
   readonly back: readonly TakeoverAction[];
 };
 

@@ -50,7 +50,10 @@ import { adoptPatchCommand, whatNext } from './what-next.ts';
 const report: Reporter = (input, outcome, soFar) =>
   isPlanning(input.cluster) ? reportPlan(input, outcome) : reportProgress(input, outcome, soFar);
 
-/** Shows the plan and, once it is confirmed, reconciles the supporting objects. */
+/**
+ * Shows the plan and, once it is confirmed, reconciles the old StatefulSet, its Services and the
+ * other objects that old-objects.ts lists.
+ */
 function reconcileOldObjects(input: PlanInput): StepOutcome {
   const { cluster } = input;
   const standstill = haltReasonOf(cluster);
@@ -69,13 +72,14 @@ function reconcileOldObjects(input: PlanInput): StepOutcome {
 function planOldObjects(input: PlanInput): StepOutcome {
   const progress = progressOf(input);
   if (progress === undefined) return awaitAnchor(input);
-  // Labels are removed before the phase changes. A new phase drops the record of the member's
-  // removal, and only that record shows that a label has done its work.
+  // The label `retained` on an old claim asks for its member's removal. Labels that have done that
+  // are removed before the phase changes, because a new phase drops the record of the removal.
   const [spent] = removeUsedLabels(progress).map((one) => takeoverStep(progress, one));
   if (spent?.then === 'act') return spent;
   const phase = nextPhase(progress);
   if (phase !== progress.phase) return recording(progress.reason, `the takeover is now ${phase}`);
-  // A change that keeps failing is left to an operation, so that it holds no repair up.
+  // A change that keeps failing is skipped here, so that it holds no repair up. `moveMembers`
+  // reports it instead.
   const outcomes = objectChanges(progress).map((one) => takeoverStep(progress, one));
   return outcomes.find(({ then }) => then === 'act') ?? awaitAnchor(input);
 }
@@ -85,7 +89,10 @@ function recording(reason: Reason, message: string): StepOutcome {
   return waitFor(reason, message, reconcileLimits.recordWaitMs);
 }
 
-/** Nothing is created for the first member until its second owner exists (safeguards.ts). */
+/**
+ * Nothing is created for the first new member until the anchor exists. The anchor is an empty
+ * ConfigMap that is a second owner of the cluster's objects (safeguards.ts).
+ */
 function awaitAnchor(input: PlanInput): StepOutcome {
   const { phase, anchorUID } = takeoverOf(input.cluster) ?? {};
   if (phase !== 'Joining' || anchorUID || input.observed.workloads.length > 0) return proceed;
@@ -115,8 +122,9 @@ const awaitTakeover = phaseRequester(
 );
 
 /**
- * Replaces the members of a small cluster once the takeover is finished. Unpinning the version and
- * closing the peer port change flags, and fewer than three members cannot tolerate a restart.
+ * Replaces the members of a small cluster once the takeover is finished. The members then need
+ * other flags, which stop pinning the cluster version and close the peer port to the old members. A
+ * cluster of fewer than three members cannot tolerate a restart.
  */
 const releaseClusterVersion = requester(
   { order: 'Leaving', needs: ['takenOver', 'quorum'] },
@@ -138,8 +146,9 @@ const releaseClusterVersion = requester(
 );
 
 /**
- * Reports what is wrong or left to do, if no step can do it. A hold has no deadline, so it passes
- * `fail` as `unread`.
+ * Reports what is wrong or left to do, if no step can do it. `unread` builds the outcome for old
+ * objects that cannot be read. The feature's `hold` function passes `fail` there, because a wait in
+ * a hold has no deadline.
  */
 function unfinished(
   input: PlanInput,
@@ -287,8 +296,9 @@ function withoutMembers({ reason, message }: Cause): readonly BareCondition[] {
 }
 
 /**
- * The template that the members run, as the first last good template. A spec that was changed while
- * members moved has never run, and its rollout needs something to roll back to.
+ * Returns the template that the members run, to be recorded as the first `lastGoodTemplate`. The
+ * spec is not used: if it was changed while members moved, it has never run, and its rollout needs
+ * something to roll back to.
  */
 function runningTemplate({ state }: PlanInput): EtcdClusterStatus['lastGoodTemplate'] {
   const { template, templateHash: hash = '' } = state.leader?.workload ?? {};

@@ -48,7 +48,8 @@ export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
     'tls.client': !client && cluster.spec.tls?.client,
   };
   const spec: Spec = {
-    // With two voters of ours, an old voter can stop without costing the quorum.
+    // While members move, the size is at least two. With two new voters, an old voter can stop
+    // without costing the quorum.
     ...(isMoving(phase)
       ? { ...rest, size: Math.max(given.size, source.members.length, 2) }
       : phase === 'Finished'
@@ -73,7 +74,8 @@ export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
     warnings.push(
       `the takeover gives the volumes ${size}, not ${asked}: put that into spec.storageSpec.volumeSizeRequest`,
     );
-  // A deleted cluster is given back first, which takes all the usual steps.
+  // If the EtcdCluster is deleted during the takeover, the etcd is first given back to the old
+  // StatefulSet. That needs all the usual steps, so the deletion is hidden from them.
   const metadata = {
     ...cluster.metadata,
     isBeingDeleted: cluster.metadata.isBeingDeleted && isTerminalPhase(phase),
@@ -81,7 +83,9 @@ export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
   return { ...cluster, metadata, spec, warnings: [...cluster.warnings, ...warnings] };
 }
 
-/** The inherited settings that a manifest can hold. Keys and certificates stay in the record. */
+/**
+ * The inherited settings that a manifest can hold. Keys and certificates stay in `status.takeover`.
+ */
 export function inheritedSpecOf({ spec }: EtcdCluster, source: Source): object {
   const { storageClassName, volumeSizeRequest } = storageOf(spec.storageSpec, source, 'Planned');
   const options = source.options.filter((one) => !one.startsWith('--auth-token='));
@@ -93,7 +97,7 @@ export function inheritedSpecOf({ spec }: EtcdCluster, source: Source): object {
   };
 }
 
-/** The options with which the old members can stay, or come back. */
+/** The etcd flags that let the old members stay in the cluster, or join it again. */
 function holding(cluster: EtcdCluster, { tls: { peer } }: Source): readonly string[] {
   const allowed = peer
     ? [`--peer-cert-allowed-hostname=${anyMemberHost(cluster)},${peer.serverName}`]

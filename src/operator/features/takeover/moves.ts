@@ -49,9 +49,13 @@ import { initialCluster, returnPod } from './return-pod.ts';
 import { adoptPatchCommand } from './what-next.ts';
 
 /**
- * The membership changes of a takeover and its rollback. In both, all joining members vote before
- * the first one leaves. A member that fails meanwhile is removed by the ordinary operations, which
- * have priority.
+ * The membership changes of a takeover, which migrates an existing etcd StatefulSet to the
+ * operator, and of its rollback (giving back). In both, all joining members vote before the first
+ * member leaves. A member that fails meanwhile is removed by the ordinary repairs, which have
+ * priority.
+ *
+ * The old members are those of that StatefulSet. An old pod is retired once the StatefulSet has
+ * been scaled below its ordinal.
  */
 
 /** The time that nodes get to learn of a Service's new selector before a former endpoint stops. */
@@ -68,7 +72,7 @@ function move(phase: OperationPhase, outcome: StepOutcome, member?: MemberState)
   return { phase, outcome, ...(member && memberSubject(member)) };
 }
 
-/** The takeover waits for its own work. */
+/** Waits for a change that the takeover itself has begun. */
 function awaiting({ reason }: Progress, phase: OperationPhase, what: string, member?: MemberState) {
   return move(phase, waitFor(reason, what), member);
 }
@@ -166,7 +170,10 @@ function blocked(progress: Progress, hindrance: string): Move {
   return { ...move('Verifying', outcome, member), ...(isOurs && { rank: 'Scale' }) };
 }
 
-/** Undefined if every voter is healthy and has the same store. */
+/**
+ * Returns the wait that comes before the next change. Undefined if every voter is healthy and has
+ * the same data.
+ */
 function unlessSound(progress: Progress): Move | undefined {
   const wait = hindered(progress, blockerOf(progress));
   if (wait !== undefined) return wait;
@@ -282,7 +289,10 @@ function handOver(progress: Progress, member: MemberState | undefined): StepOutc
   return planLeaderTransfer({ ...progress.state, members }, member, progress.reason);
 }
 
-/** Stops an old pod, once the gate allows it. A pod that no quorum lists has no `member`. */
+/**
+ * Stops an old pod, once the quorum checks (core/operations/gate.ts) allow it. `member` is
+ * undefined for a pod that no quorum lists.
+ */
 function disturb(
   progress: Progress,
   member: MemberState | undefined,
@@ -378,9 +388,10 @@ function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Mov
 }
 
 /**
- * Pods below the partition are made from the StatefulSet's current revision. At zero replicas that
- * has become the revision with our gate, so the gate is removed first, until the StatefulSet
- * controller has noticed.
+ * Scales the old StatefulSet up by one pod. Pods below the partition are made from the
+ * StatefulSet's current revision. At zero replicas, that has become the revision with our
+ * scheduling gate. So the gate is removed first, and this waits until the StatefulSet controller
+ * has noticed.
  */
 function scaleUp(progress: Progress, set: V1StatefulSet): StepOutcome {
   const { kept, source } = progress;

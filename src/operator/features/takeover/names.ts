@@ -1,7 +1,10 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 
-/** The name of the finalizer, and of the scheduling gate that keeps retired pods from starting. */
+/**
+ * The name of the finalizer, and of the scheduling gate that keeps the old pods of removed members
+ * from starting.
+ */
 export const takeoverMark = 'etcd-ts.dev/takeover';
 
 /** On the old StatefulSet: the replicas that the operator last gave it. */

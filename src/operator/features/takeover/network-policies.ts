@@ -1,7 +1,9 @@
 /**
- * The new pods have other labels than the old pods, so the namespace's NetworkPolicies may treat
- * them differently. A connection counts as allowed only if the policies themselves prove it: the
- * new pods' addresses and the labels of namespaces are not known.
+ * Checks the NetworkPolicies before a takeover, which migrates an existing etcd StatefulSet to the
+ * operator. The operator's new pods have other labels than that StatefulSet's old pods, so the
+ * namespace's NetworkPolicies may treat them differently. A connection counts as allowed only if
+ * the policies themselves prove it: the new pods' addresses and the labels of namespaces are not
+ * known.
  */
 import type { V1LabelSelector, V1StatefulSet } from '@kubernetes/client-node';
 import type { Labels } from '../../api/cluster/takeover.ts';
@@ -160,7 +162,10 @@ function clientEgressObstacles(move: Move, policies: Policies): readonly string[
   ];
 }
 
-/** The peer, and the usual ways to write a peer that includes it. */
+/**
+ * Returns the policy peer itself, and the usual wider peers that include it, such as its whole
+ * namespace.
+ */
 function supersetsOf(peer: Peer): readonly Peer[] {
   if (peer === anybody || peer.ipBlock) return [peer, anybody];
   const wholeNamespaces = [peer.namespaceSelector, {}].flatMap((namespaceSelector): Peer[] =>

@@ -20,12 +20,15 @@ declare module '../../core/observed.ts' {
   interface Observed {
     /** Absent without `spec.bootstrap.adopt`. */
     readonly takeover?: ObservedTakeover | undefined;
-    /** The pods of its StatefulSet. */
+    /** The pods of the old StatefulSet. */
     readonly oldPods?: readonly ObservedPod[] | undefined;
   }
 }
 
-/** What the old objects show about the source. `source` is absent if they cannot be interpreted. */
+/**
+ * What the old objects show about the etcd to take over. `source` is the record of that etcd, and
+ * is absent if the objects cannot be interpreted.
+ */
 export type Survey = Pick<
   TakeoverStatus,
   'found' | 'carriedOver' | 'dropped' | 'obstacles' | 'source'
@@ -55,7 +58,7 @@ export type ObservedTakeover = {
   readonly services: readonly V1Service[];
   readonly aliases?: V1EndpointSlice | undefined;
   readonly hookJob?: KubernetesObject | undefined;
-  /** See safeguards.ts. */
+  /** The two objects that safeguards.ts explains. */
   readonly anchor?: KubernetesObject | undefined;
   readonly record?: V1Secret | undefined;
   /** The names of the copied Secrets that exist. */
@@ -63,7 +66,7 @@ export type ObservedTakeover = {
   /** `survey` and `users` exist only until the takeover is confirmed. */
   readonly survey?: Survey | undefined;
   readonly users?: { readonly areOn: boolean } | { readonly refusal: string } | undefined;
-  /** The last comparison of stores, while it is recent. */
+  /** The last comparison of the voters' data hashes, while it is recent. */
   readonly hashes?: { readonly voters: string; readonly difference: string } | undefined;
   /** The failed changes, by their `what`. */
   readonly failures?: ReadonlyMap<string, Failure>;
@@ -90,7 +93,10 @@ export type ObjectPatch = {
 
 export type TakeoverAction = { readonly kind: 'take-over'; readonly what: string } & TakeoverChange;
 
-/** Its precondition is the version of its object: the old StatefulSet, or an old pod. */
+/**
+ * An action that stops an old member. It applies only to the observed resourceVersion of its
+ * object, which is the old StatefulSet or an old pod.
+ */
 export type StopOldMember = TakeoverAction & { readonly permit: Permit };
 
 export function change(what: string, how: TakeoverChange): TakeoverAction {

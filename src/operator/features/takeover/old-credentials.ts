@@ -15,7 +15,10 @@ import { ownNames, tokenKeysPath } from './names.ts';
 import type { Survey } from './observed.ts';
 import { type Contents, isOn, type OldSettings } from './old-settings.ts';
 
-/** Finds root's password, the keys of tokens and the certificates of a source. */
+/**
+ * Finds root's password, the JWT keys and the certificates of an existing etcd StatefulSet that the
+ * operator is to take over.
+ */
 
 export type Findings = Readonly<Record<Exclude<keyof Survey, 'source'>, string[]>>;
 
@@ -152,7 +155,10 @@ function findAuthority(
   );
 }
 
-/** Why the old members or their clients would refuse the files of a Secret, if they would. */
+/**
+ * Why the old members or their clients would refuse the certificate in this Secret; undefined if
+ * they would accept it.
+ */
 export function certificateMismatch(
   port: TlsPort,
   old: OldPortTls,
@@ -182,7 +188,10 @@ function secretOf(source: CertificateSource | undefined): string | undefined {
   return source?.kind === 'secret' ? source.name : undefined;
 }
 
-/** Checks the user's certificates. cert-manager's do not exist yet, and are checked later. */
+/**
+ * Checks the user's certificates. Certificates from cert-manager do not exist yet, and are checked
+ * later.
+ */
 function checkGiven(
   { secrets, obstacles, found }: CredentialSearch,
   port: TlsPort,

@@ -1,4 +1,7 @@
-/** Presents the old pods to the core, which checks and removes their members like our own. */
+/**
+ * Presents the pods of the StatefulSet that is being taken over (the old pods) to the code in
+ * core/, which then checks and removes their members like the operator's own.
+ */
 
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import type { Source } from '../../api/cluster/takeover.ts';
@@ -80,7 +83,10 @@ export function withClaims({ cluster, source, old, state }: Progress): Source {
   return { ...source, members };
 }
 
-/** A removed member's pod may join again by its own script, on a new claim, between two passes. */
+/**
+ * A removed member's pod may join again through its chart's start script, on a new claim, between
+ * two passes.
+ */
 function hasRejoined({ status }: EtcdCluster, name: string, id: bigint | undefined): boolean {
   const recorded = status?.members.find((one) => one.name === name)?.id;
   return Boolean(recorded) && id !== undefined && id.toString(16) !== recorded;

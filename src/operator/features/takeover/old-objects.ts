@@ -23,7 +23,12 @@ import { hasRetainedLabel } from './old-members.ts';
 import { fieldManagerOf, isDeleted, isGated, type Progress } from './progress.ts';
 import { reconcileAnchor, savedRecord } from './safeguards.ts';
 
-/** The changes that each phase makes to the supporting objects. None needs a quorum. */
+/**
+ * The changes that each phase of a takeover makes to the old StatefulSet, its Services and related
+ * objects. None needs a quorum. A takeover migrates an existing etcd StatefulSet to the operator,
+ * and giving back undoes that. An old pod is retired once the StatefulSet has been scaled below its
+ * ordinal.
+ */
 
 type Changes = readonly TakeoverAction[];
 
@@ -32,7 +37,8 @@ function patching(what: string, object: KubernetesObject, patch: ObjectPatch): T
 }
 
 /**
- * The EtcdCluster's finalizer is added first and removed last, so that no other mark outlives it.
+ * The EtcdCluster's finalizer is added first and removed last, so that it outlives the operator's
+ * changes to the other objects.
  */
 export const objectChanges = oncePer((progress: Progress): Changes => {
   const { phase, seen, source } = progress;
@@ -85,9 +91,9 @@ function shutdown(progress: Progress): Changes {
 }
 
 /**
- * Removes the `retained` label from a claim once its member has left. The label gives up only one
- * member. Bitnami's script then adds another member on the same claim, perhaps between two passes,
- * and that member must not be removed as well.
+ * Removes the `retained` label from a claim once its member has left. A person sets that label to
+ * give up one member, and only that one. Bitnami's script then adds another member on the same
+ * claim, perhaps between two passes, and that member must not be removed as well.
  */
 export function removeUsedLabels({ cluster, state, old }: Progress): Changes {
   const patch = { metadata: { labels: { [labelKeys.retained]: null } } };
@@ -119,7 +125,10 @@ export function scaleUpAction(progress: Progress, set: V1StatefulSet): TakeoverA
   return scaling(progress, set, progress.kept + 1);
 }
 
-/** The first and the last scale-down. They have no permit, so they are only for a dry run. */
+/**
+ * The first and the last scale-down of the old StatefulSet. They have not passed the quorum checks,
+ * so they are only for a dry run.
+ */
 export function dryRunScaleActions(progress: Progress, set: V1StatefulSet): Changes {
   return [progress.kept - 1, 0].map((replicas) => scaling(progress, set, replicas));
 }
@@ -266,8 +275,8 @@ function servingNames(names: readonly string[]): string {
 }
 
 /**
- * An owner that replaces the whole StatefulSet removes our gate and our annotation, so they are put
- * back.
+ * An owner that replaces the whole StatefulSet removes our scheduling gate and our annotation, so
+ * they are put back.
  */
 function lostGate(progress: Progress): Changes {
   const { phase, set } = progress;

@@ -1,4 +1,7 @@
-/** Sorts every field of the old pod template into what is carried over and what is dropped. */
+/**
+ * For a takeover of an existing etcd StatefulSet: sorts every field of its pod template into what
+ * the operator's members inherit and what is dropped.
+ */
 import type { V1Affinity, V1Container, V1PodSpec, V1StatefulSet } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { omitUndefined } from '../../api/schema.ts';
@@ -18,7 +21,10 @@ const kubernetesDefaults: Readonly<Record<string, unknown>> = {
   terminationMessagePolicy: 'File',
 };
 
-/** Returns the settings that the members inherit, which leaves out those that the spec has. */
+/**
+ * Returns the pod settings that the members inherit. Settings that the spec has itself are left
+ * out.
+ */
 export function inheritedPod(search: CredentialSearch, { spec }: V1StatefulSet): object {
   const { cluster, container, carriedOver, dropped } = search;
   const { metadata, spec: pod = { containers: [] } } = spec?.template ?? {};

@@ -2,7 +2,10 @@ import type { V1Container, V1EnvVar, V1StatefulSet, V1VolumeMount } from '@kuber
 import type { Labels, SecretKey } from '../../api/cluster/takeover.ts';
 import { assertWithin } from './bounds.ts';
 
-/** Reads etcd's settings from a pod template, as kubelet and etcd would for the first pod. */
+/**
+ * For a takeover of an existing etcd StatefulSet: reads etcd's settings from its pod template, as
+ * kubelet and etcd would for the first pod.
+ */
 
 /** The decoded Secrets and ConfigMaps that a template refers to, by name. */
 export type Contents = Readonly<Record<'secrets' | 'configMaps', ReadonlyMap<string, Labels>>>;

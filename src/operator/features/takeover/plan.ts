@@ -11,7 +11,9 @@ import { refusal } from './survey.ts';
 export type Plan = Omit<TakeoverStatus, 'phase' | 'since' | 'whatNext'>;
 
 /**
- * Completes the survey with what the members say. It has a `source` once the takeover may begin.
+ * The plan of a takeover, which migrates an existing etcd StatefulSet to the operator. It adds what
+ * the members report to what survey.ts has read from the objects. The plan has a `source`, the
+ * record of that StatefulSet, once the takeover may begin.
  */
 export function planOf(input: PlanInput): Plan {
   const { cluster, observed, state } = input;
@@ -56,7 +58,7 @@ export function planOf(input: PlanInput): Plan {
   };
 }
 
-/** The lines whose condition holds. */
+/** Returns the given lines, without those that are false or undefined. */
 function lines(...all: readonly (string | false | undefined)[]): string[] {
   return all.flatMap((one) => one || []);
 }

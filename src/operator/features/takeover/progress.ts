@@ -26,7 +26,12 @@ import { isMarked, oldName, replicasAnnotation, returnPodName, takeoverMark } fr
 import type { ObservedTakeover } from './observed.ts';
 import { mountOf } from './old-settings.ts';
 
-/** The progress of a confirmed takeover. Only its phase is stored; each pass derives the rest. */
+/**
+ * The progress of a confirmed takeover, which migrates an existing etcd StatefulSet to the
+ * operator. Only its phase is stored; each reconcile pass derives the rest. That StatefulSet's pods
+ * are the old pods, and a pod is retired once the StatefulSet has been scaled below its ordinal.
+ * Giving back undoes the takeover.
+ */
 
 /**
  * A pod of Bitnami's chart that restarts removes its member, and adds it again within this time.
@@ -36,7 +41,7 @@ const rejoinMsMax = 120_000;
 type Slot = {
   readonly ordinal: number;
   readonly name: string;
-  /** The StatefulSet's pod, unless our gate holds it. */
+  /** The StatefulSet's pod, unless our scheduling gate keeps it from starting. */
   readonly pod: V1Pod | undefined;
   readonly returnPod: V1Pod | undefined;
   /** The claim with the data. */
@@ -46,7 +51,7 @@ type Slot = {
 
 export type OldMember = Slot & {
   readonly peerUrl: string;
-  /** Undefined unless a quorum lists it. */
+  /** The old pod's member; undefined unless a quorum lists that member. */
   readonly member: MemberState | undefined;
   /**
    * Whether it has a pod that may still run. A pod on a dead node never ends, and does not count.
@@ -58,7 +63,7 @@ export type OldMember = Slot & {
 
 export type Progress = PlanInput & {
   readonly phase: Phase;
-  /** The reason of its conditions and events. */
+  /** The reason that the takeover's conditions and events have. */
   readonly reason: 'TakingOver' | 'GivingBack';
   readonly sinceMs: number;
   readonly source: Source;
@@ -204,7 +209,8 @@ export function votersKey(state: ClusterState): string {
 
 /** How the stores of the present voters differ: '' if not at all, undefined if not compared. */
 export function storeMismatchOf({ phase, old, source, seen, state }: Progress): string | undefined {
-  // A member that never left has the original data, and a difference is a reason to return to it.
+  // An old member that never left has the original data. If the others differ from it, that is a
+  // reason to give the cluster back, and must not prevent it.
   if (phase === 'GivingBack' && old[0]?.member?.listed?.id.toString(16) === source.members[0]?.id)
     return '';
   return seen.hashes?.voters === votersKey(state) ? seen.hashes.difference : undefined;

@@ -1,5 +1,7 @@
 /**
- * The recovery steps for a takeover that has lost its quorum and has no new member to recover from.
+ * The recovery steps for a takeover that has lost its quorum. A takeover migrates an existing etcd
+ * StatefulSet to the operator. These steps apply if none of the operator's new members has data to
+ * recover from.
  */
 
 import { inShell } from '../../../base/text/in-shell.ts';
@@ -82,7 +84,7 @@ function rescueSteps(
         `${when}EtcdBackup ${saved.metadata.name} has the data of ${best?.name}. Ask for the restore`,
       ),
     ];
-  // The restore begins only with the last step, so the plugin must not wait for it.
+  // The restore begins only with the last step, so the kubectl plugin must not wait for it.
   const older = restoreSuggestions(input).map(({ action, command }) => ({
     action: when + action,
     command: `${command} --wait=false`,

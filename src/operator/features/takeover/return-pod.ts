@@ -6,9 +6,12 @@ import { argumentsOf, mountOf, variableOf } from './old-settings.ts';
 import type { OldMember, Progress } from './progress.ts';
 
 /**
- * The pod that brings an old volume up to date. It sets the stale data aside, and runs the old etcd
- * as a learner, under the old pod's DNS name and without the chart's scripts. The StatefulSet's own
- * pod then finds the data of a member, as after any restart, so its template stays its owner's.
+ * When a takeover of an existing etcd StatefulSet is undone, that StatefulSet's volumes are stale.
+ * This pod brings one such old volume up to date. It sets the stale data aside, and runs the old
+ * etcd image as a learner, under the old pod's DNS name and without the chart's scripts.
+ *
+ * The StatefulSet's own pod then finds the data of a member, as after any restart. So the operator
+ * need not change that StatefulSet's pod template for it.
  */
 export function returnPod(progress: Progress, set: V1StatefulSet, old: OldMember): V1Pod {
   const { cluster, source } = progress;

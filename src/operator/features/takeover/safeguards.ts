@@ -11,12 +11,18 @@ import { isMarked, ownNames } from './names.ts';
 import { change, type TakeoverAction } from './observed.ts';
 import { isDeleted, type Progress } from './progress.ts';
 
-/** Two objects without an owner, which protect a takeover from what happens to its EtcdCluster. */
+/**
+ * Two objects without an owner, which protect a takeover from the deletion of its EtcdCluster and
+ * from the loss of its status. A takeover migrates an existing etcd StatefulSet to the operator.
+ */
 
 type Saved = { readonly clusterID: string; readonly takeover: TakeoverStatus | undefined };
 
 const hexId = z.string().regex(/^[0-9a-f]{1,16}$/);
-/** A Secret is not validated. These fields become numbers, and the lengths of lists. */
+/**
+ * The API server does not validate a Secret's content, so the saved record is checked here. These
+ * fields are later used as numbers and as the lengths of lists.
+ */
 const soundRecord = z.object({
   clusterID: hexId,
   members: z

@@ -23,7 +23,10 @@ import {
 import { inheritedPod } from './old-pod.ts';
 import { type Contents, etcdContainer, isOn, mountOf, settingsOf } from './old-settings.ts';
 
-/** Works out from the objects alone what would be carried over, and what prevents a takeover. */
+/**
+ * Examines an existing etcd StatefulSet before the operator takes it over. It works out, from the
+ * Kubernetes objects alone, which settings would be carried over and what prevents the takeover.
+ */
 
 export type Installation = Contents & {
   readonly statefulSet: V1StatefulSet;
@@ -200,7 +203,8 @@ function volumeOf(
     ({ metadata }) => metadata?.name === mount?.name,
   )?.spec;
   const oldSize = claim?.resources?.requests?.['storage'] ?? '0';
-  // The same keys take up to 1.5 times the room, and a snapshot needs room for a second copy.
+  // The same keys take up to 1.5 times as much room as in Go etcd, and a snapshot needs room for a
+  // second copy.
   const quotaBytes = Math.ceil(1.5 * Math.min(Number(flags.get(quotaFlag) ?? 0), bytesOf(oldSize)));
   const neededBytes = volumeBytesFor(
     Number(optionValue(cluster.spec.etcdOptions, quotaFlag) ?? quotaBytes),

@@ -6,7 +6,10 @@ import type { PlanInput } from '../../core/step.ts';
 import { isDeleted, type Progress, progressOf } from './progress.ts';
 import { adoptPatchCommand } from './what-next.ts';
 
-/** Warnings about problems during a takeover that the operator cannot fix. */
+/**
+ * Warnings about problems that the operator cannot fix during a takeover, which migrates an
+ * existing etcd StatefulSet to the operator.
+ */
 
 /**
  * Enough for an autoscaler to add a node, and to pull an image. Five restarts take about as long.
@@ -63,7 +66,10 @@ export function failedJoin(input: PlanInput): Cause | undefined {
   );
 }
 
-/** Undefined once the takeover is being rolled back, or cannot be. */
+/**
+ * Suggests the command that undoes the takeover. Undefined if the takeover is already being undone,
+ * or can no longer be.
+ */
 export function withdrawalOf({ cluster, reason, set }: Progress): Suggestion | undefined {
   if (reason === 'GivingBack' || !set || cluster.spec.bootstrap?.adopt?.giveBack) return undefined;
   const action = 'To withdraw it, give the cluster back';

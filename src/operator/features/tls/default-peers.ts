@@ -25,8 +25,8 @@ import { waitingReport, windowWait } from '../maintenance/windows.ts';
 import { isPeerUnspecified, withPeerTls } from './secret-names.ts';
 
 /**
- * Adds the default to the spec. It runs as `applyDefaults`, because it depends on the held update
- * and on the members' public reports.
+ * Adds the default to the spec. It runs as `applyDefaults`, after the other features have prepared
+ * the input, because it depends on whether an update is held back and on the members' reports.
  */
 export function withDefaultPeers(input: StepInput): StepInput {
   const stage = isPeerUnspecified(input.cluster) ? defaultStage(input) : 'plain';
@@ -46,8 +46,9 @@ export const openPeerPort: Reporter = (input, outcome, { update }) => {
 };
 
 /**
- * The peer port's stage under the default. The members themselves record the decision, so it
- * outlives the status: a cluster that has peer TLS keeps it.
+ * Whether the peer port accepts `plain` connections, `tls`, or `both` under the default. The
+ * members themselves record the decision, so it outlives the status: a cluster that has peer TLS
+ * keeps it.
  *
  * The ports begin to accept TLS with the restarts of an update, and stop again if that update is
  * rolled back or reverted. The later restarts, which close the ports to plain text, wait for a
@@ -55,7 +56,8 @@ export const openPeerPort: Reporter = (input, outcome, { update }) => {
  */
 function defaultStage(input: StepInput): TlsStage {
   const { cluster, observed } = input;
-  // Old members may have to join, and they have no certificate of ours.
+  // During a takeover, members of the other StatefulSet may have to join, and they have no
+  // certificate of ours.
   if (isBeingTakenOver(takeoverPhaseOf(cluster))) return 'plain';
   const [workloads = [], pods = []] = [observed.workloads, observed.pods].map((all) =>
     all.flatMap(({ tls, isBeingDeleted }) => (isBeingDeleted ? [] : (tls?.peer ?? 'plain'))),
@@ -82,8 +84,8 @@ function startsSecured({ cluster, observed }: StepInput): boolean {
   if ((tlsStages?.peer ?? 'plain') !== 'plain' || volumes.some((one) => one.hasPeerTls))
     return true;
   if (clusterID) return false;
-  // The folders of `up` carry no mark, but its certificates show peer TLS even if its state is
-  // lost.
+  // The data folders of `etcd-ts up` do not record peer TLS. But an existing peer certificate shows
+  // it, even if the status is lost.
   const isIssued = observed.tls?.secrets.some(
     ({ name, isOurs }) => isOurs && name === peerSecretName(cluster),
   );
@@ -95,8 +97,9 @@ function isUpdating({ requestedUpdate }: StepInput): boolean {
 }
 
 /**
- * Whether an open peer port would bypass what protects the client port. A takeover counts as a new
- * cluster.
+ * Whether the cluster should get peer TLS, because a plain peer port would bypass what protects the
+ * client port. A cluster that was taken over from another StatefulSet always gets it, as a new
+ * cluster does.
  */
 function isDueForPeerTls(cluster: EtcdCluster): boolean {
   const isTakeover = cluster.status?.takeover?.source !== undefined;
@@ -107,8 +110,8 @@ function isDueForPeerTls(cluster: EtcdCluster): boolean {
 
 /**
  * Whether an update is about to restart its first member, as planned work on a healthy cluster. An
- * update that repairs the cluster must not also depend on certificates, and a foreign member would
- * have no certificate.
+ * update that repairs the cluster must not also depend on certificates, and a member that was added
+ * by hand would have no certificate.
  */
 function beginsWithUpdate(input: StepInput): boolean {
   const { cluster, observed } = input;

@@ -190,7 +190,8 @@ function plaintextWarning({ cluster }: PlanInput): string | undefined {
 }
 
 /**
- * The members that do not run with the spec's TLS settings yet, although the ports' stage is right.
+ * The members that do not run with the spec's TLS settings yet, although their ports already accept
+ * the right kind of connection.
  */
 function membersBehind({ cluster, observed, state, nowMs }: PlanInput): readonly string[] {
   const asksClients = cluster.spec.tls?.client?.clientCertAuth === true;
@@ -210,7 +211,10 @@ function membersBehind({ cluster, observed, state, nowMs }: PlanInput): readonly
   return [...new Set([...workloads, ...pods].map(({ memberName }) => memberName))];
 }
 
-/** A port's record is kept while its source has a problem, and while the port has no TLS. */
+/**
+ * The record of the CAs that each port trusts. It is kept unchanged while the source of the port's
+ * certificates has a problem, and while the port has no TLS.
+ */
 function authoritiesOf(input: PlanInput): EtcdClusterStatus['tlsAuthorities'] {
   const before = input.cluster.status?.tlsAuthorities;
   const { records = {} } = certificatesOf(input) ?? {};
@@ -287,7 +291,8 @@ export const tls: Feature = {
   subReconcilers: [ensureCertificates, deliverCertificates, markVolumes],
   requests: [awaitCertificates, changePeerUrls],
   reports: [report, openPeerPort, plaintextPasswords],
-  // Clients come and go without waking a pass, and a rotation waits for them.
+  // No event tells the operator when clients come and go. A CA rotation waits for clients, so the
+  // cluster is polled.
   polls: (_, status) =>
     isUnmet(status, type) ||
     !['Secured', 'PeerPortOpen'].includes(conditionIn(status, type)?.reason ?? 'Secured'),

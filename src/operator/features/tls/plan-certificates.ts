@@ -51,9 +51,15 @@ export type CertificatePlan = {
   readonly problem: Cause | undefined;
   readonly changes: readonly Rotation[];
   readonly clientRotation: Rotation | undefined;
-  /** Absent for a port whose source has a problem. */
+  /**
+   * The CAs that each port trusts. A port has no entry if the source of its certificates has a
+   * problem.
+   */
   readonly records: Readonly<Partial<Record<TlsPort, TrustRecord>>>;
-  /** The progress of replacing CAs without the usual overlap; '' if no CA is being replaced. */
+  /**
+   * The progress of replacing CAs at once, without a period in which old and new CAs are both in
+   * use; '' if no CA is being replaced.
+   */
   readonly replacement: string;
   readonly deliveries: readonly Delivery[];
 };
@@ -183,8 +189,9 @@ function userSecrets(input: CertificateInput, leaf: PairPlan | undefined): Desir
 }
 
 /**
- * For a day after its name was revoked, a new certificate is not backdated. Otherwise members would
- * refuse it, here or in a replica that has revoked the name a little later.
+ * For a day after a user's certificates were revoked, a new certificate for that user is not
+ * backdated. Members would otherwise take it for a revoked one, here or in a replica cluster that
+ * has revoked the name a little later.
  */
 function desiredSecret(
   { secrets, revocations, nowMs }: CertificateInput,

@@ -33,7 +33,10 @@ export type PortPlan = {
   readonly record: TrustRecord;
   /** During a planned rotation of a CA: the next step and when it is due. */
   readonly change: Rotation | undefined;
-  /** While a CA is replaced without the usual overlap: the step that the members are taking. */
+  /**
+   * Set while a CA is replaced urgently, without waiting for clients: the step that the members are
+   * taking.
+   */
   readonly urgentStep: string | undefined;
   /** How far that step has reached the members' pods. */
   readonly delivery: Delivery | undefined;
@@ -43,7 +46,10 @@ type PortTlsFields = Readers & {
   /** The members' Secret comes first. */
   readonly mounted: readonly DesiredSecret[];
   readonly users: readonly DesiredSecret[];
-  /** The CAs of the source. */
+  /**
+   * The CAs that the source of the certificates, such as cert-manager or the user's Secret, names
+   * now.
+   */
   readonly caBundle: readonly X509Certificate[];
   readonly trust: Trust;
   readonly settleMs: number;
@@ -117,8 +123,8 @@ function rotationOf(
   const loadedMs = (isBundleDue ? nowMs : members.changedMs) + secretSyncMs;
   const settledMs = Math.max(...states.map(({ changedMs }) => changedMs)) + settleMs;
   const isSigned = !changesSigner(members);
-  // Clients whose certificates the operator does not issue must also wait until the members trust
-  // the new CA.
+  // The rotation stays at the step `clients` until the members trust the new CA. That also protects
+  // clients whose certificates the operator does not issue.
   const isEarly = clients.length > 0 && !isSigned && nowMs < loadedMs;
   const later = isSigned ? 'removal' : 'members';
   const step = isEarly || clients.some(changesSigner) ? 'clients' : later;

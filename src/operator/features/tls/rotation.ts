@@ -5,7 +5,10 @@ import { caIds } from './trust-record.ts';
 /** gRPC's longest pause between two dials. A client that is only reconnecting is back by then. */
 const RECONNECT_MS = 120_000;
 
-/** What comes next: new certificates for the clients, then for the members, then the removal. */
+/**
+ * What comes next: new certificates for the clients, then for the members, then the removal of the
+ * old CA.
+ */
 export type RotationStep = 'clients' | 'members' | 'removal';
 
 export type Rotation = {
@@ -21,7 +24,9 @@ export type Rotation = {
   readonly unusedSinceMs: number | undefined;
 };
 
-/** The evidence for `awaitClients`. */
+/**
+ * What the operator knows of the connected clients. With `awaitClients`, a rotation waits for them.
+ */
 export type AwaitedClients = {
   /** The CAs of all connected clients; undefined if the CA of any client is unknown. */
   readonly authorities: readonly string[] | undefined;

@@ -82,9 +82,10 @@ export function sourceSecrets(cluster: EtcdCluster, port: TlsPort): readonly str
 }
 
 /**
- * The Secrets to observe, which is empty for a cluster that wants no TLS. Only the pass knows
- * whether the defaults apply, so the defaults' Secrets are included. While any member still uses
- * TLS, the operator needs the mounted Secrets to reach or recreate it, whatever the spec says now.
+ * The Secrets to observe, which is empty for a cluster that wants no TLS. Whether the default TLS
+ * applies is decided only later in the reconcile pass, so the defaults' Secrets are included. While
+ * any member still uses TLS, the operator needs the mounted Secrets to reach or recreate it,
+ * whatever the spec says now.
  */
 export function secretNames(given: EtcdCluster, hasSecuredMembers: boolean): readonly string[] {
   const mayBegin = !given.status?.clusterID && (given.spec.auth?.enabled || hasSecuredMembers);

@@ -67,7 +67,8 @@ export class Trust {
     const [newest] = [cluster.status?.tlsAuthorities?.[port], ...[...mounted, ca].map(recordIn)]
       .filter((record) => record !== undefined)
       .sort((a, b) => b.version - a.version);
-    // Before 0.5.0 there was no record. The members' Secret comes first.
+    // Before 0.5.0 there was no record, so it is built from the first Secret that has a CA bundle.
+    // The members' Secret comes first.
     const bundle = mounted.find((secret) => secret.bundle.length > 0)?.bundle ?? [];
     this.#record = newest ?? {
       version: Math.max(...[...mounted, ca].map(({ changedMs }) => changedMs)) || nowMs,

@@ -17,7 +17,7 @@ import {
 import { failsAtMs, staysDown } from './judge-members.ts';
 import { backupOf, backupTargetOf, startWaitReason } from './update.ts';
 
-/** What a failed update needs from a person; undefined unless it has failed. */
+/** What a person must do about a failed update; undefined unless the update has failed. */
 export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefined {
   const { cluster, state, settings } = input;
   const { failure, phase, specHash, backup } = update;
@@ -33,7 +33,8 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
     );
   }
   if (failure === undefined) return undefined;
-  // The hash includes the annotation, so this value always differs from the present value.
+  // `specHash` covers the retry annotation, so this value always differs from the annotation's
+  // present value.
   const command = settings.advice.annotate(cluster, retryAnnotation, specHash.slice(0, 8));
   const retry = { action: 'Correct the spec, or try it again', command };
   if (phase === 'BackingUp') {
@@ -89,7 +90,10 @@ export function blockedByData(
   );
 }
 
-/** Whether the API server refuses the last good template, as it may under a newer policy. */
+/**
+ * Whether the API server refuses the template that the rollback returns to, as it may under a newer
+ * policy.
+ */
 function isRefusedOldTemplate(input: PlanInput, member: MemberState): boolean {
   const { name, workload, isUpdated } = member;
   if (input.requestedUpdate?.isHeld !== true || workload === undefined) return false;

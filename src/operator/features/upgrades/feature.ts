@@ -14,8 +14,8 @@ import { awaitCanary, awaitUpdate, backUpFirst } from './steps.ts';
 import { mayRestoreQuorum, updateOf } from './update.ts';
 
 /**
- * Explains an outage on data that is too new. A manifest that was reverted by hand has no update
- * that would explain it.
+ * Explains an outage in which the members' image is too old to open their data. This covers a
+ * manifest that was reverted by hand, for which the status records no failed update.
  */
 function newerData(input: PlanInput): Cause | undefined {
   if (updateOf(input)?.phase === 'RolledBack') return undefined;
@@ -43,7 +43,8 @@ const report: Reporter = (input, outcome, soFar) => {
     status: {
       dataImages,
       update,
-      // A template counts as good only after its canary time, even in a cluster of one member.
+      // A template is recorded as good only after the first updated member (the canary) has been
+      // healthy for the canary time, even in a cluster of one member.
       lastGoodTemplate: cluster.status?.lastGoodTemplate,
       ...(requestedUpdate?.isHeld && { updatedMembers: 0 }),
     },

@@ -13,9 +13,10 @@ import {
 import { contentHash } from '../../resources/content-hash.ts';
 
 /**
- * Holds an update back by giving the pass the last good image, options and pod template in place of
- * the manifest's. Every other feature then works as usual: a new member, a restore or a change of
- * TLS gets the template that is known to run, and a rollback is an ordinary rollout.
+ * Holds an update back by giving the reconcile pass the last good image, options and pod template
+ * in place of the manifest's. Those are the settings with which all members were last healthy.
+ * Every other feature then works as usual: a new member, a restore or a change of TLS gets the
+ * template that is known to run, and a rollback is an ordinary rollout.
  */
 export function withHeldSpec(input: StepInput): StepInput {
   const { cluster, observed, settings } = input;

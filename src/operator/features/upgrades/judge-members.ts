@@ -23,11 +23,14 @@ import { requiredImage } from '../../core/template/data-format.ts';
 import { hasSameSettings, isUnproven } from '../../core/template/last-good.ts';
 import { isAlive, listedVoters } from '../../core/voting-status.ts';
 
-/** Decides whether a member's failure is caused by its new template. */
+/**
+ * Decides during an update whether a member's failure is caused by its new template (image, options
+ * and pod settings).
+ */
 
 /**
  * The members that have the new template. A member that is down for another cause is left out, so
- * its time starts again afterwards.
+ * its deadline starts again afterwards.
  */
 export function changedMembers(
   input: PlanInput,
@@ -72,14 +75,17 @@ export function changedMembers(
   });
 }
 
-/** The survivor of a recovery and the founder of a restore start without any other member. */
+/**
+ * Whether a member starts without any other member. That is so for the survivor in a quorum
+ * recovery, and for the member that restores a backup.
+ */
 export function startsAlone({ cluster, state }: PlanInput): boolean {
   return isRecovering(cluster) || !state.hasFormed;
 }
 
 /**
  * A member that must keep its image can still fail on the rest of the template, but does not count
- * as a canary.
+ * as the canary, the first member that proves the update.
  */
 function isChanged(input: PlanInput, member: MemberState): boolean {
   const { template } = input.state;
@@ -144,7 +150,10 @@ function isUnstartable({ workload, pod }: MemberState): boolean {
   return pod !== undefined && isStuck(pod) && !isUnschedulable(pod);
 }
 
-/** Whether the present pod has had its chance. A missing node or mount is not the image's fault. */
+/**
+ * Whether the present pod has been down for long enough to blame its image. A missing node or mount
+ * is not the image's fault.
+ */
 export function staysDown(input: PlanInput, member: MemberState): boolean {
   const { pod, report, verdict } = member;
   if (!pod || report || isServing(member) || isUnschedulable(pod)) return false;

@@ -13,8 +13,9 @@ import { backupOf, backupTargetOf, startWaitReason, updateOf } from './update.ts
 const subject = { kind: 'Update', cause: 'Template' } as const;
 
 /**
- * Blocks all planned operations while a healthy canary is observed; the gate already does so for an
- * unhealthy canary. A missing voter is added first.
+ * Blocks all planned changes to the members while the canary, the first updated member, is healthy
+ * and being observed. An unhealthy canary blocks them anyway, through the quorum checks. A missing
+ * voter is added first.
  */
 export const awaitCanary = requester({ order: 'Template', needs: ['quorum'] }, (input) => {
   const { cluster, state } = input;

@@ -26,7 +26,7 @@ import { changedMembers, failureOf, startsAlone } from './judge-members.ts';
  *                            └────────┴────→ RolledBack
  *
  * The template in force follows only the recorded phase (held-spec.ts), so an operator that dies
- * before the status is written has done nothing, and its successor decides again.
+ * before the status is written has done nothing, and the next operator decides again.
  */
 export const updateOf = oncePer((input: PlanInput): UpdateStatus | undefined => {
   const { cluster, state, requestedUpdate } = input;
@@ -79,7 +79,8 @@ function awaitStart(input: PlanInput, update: UpdateStatus): UpdateStatus {
 export function mayRestoreQuorum(input: PlanInput): boolean {
   const { state, observed } = input;
   if (hasQuorum(state) || state.isElecting) return false;
-  // A restore's founder and a recovery's survivor start only once their workload is admitted.
+  // The member that restores a backup, and the survivor in a quorum recovery, start only once the
+  // API server admits their StatefulSet.
   if (startsAlone(input) && observed.refusedWrites?.length) return true;
   return state.members.some(mayNeedNewTemplate);
 }
@@ -90,14 +91,14 @@ export function mayRestoreQuorum(input: PlanInput): boolean {
  */
 export function startWaitReason(input: PlanInput): string | undefined {
   const { cluster, state } = input;
-  // While the template in force cannot start, the successor of a lost or damaged voter may need the
-  // update. Such a voter will never be healthy, so the update does not wait for it.
+  // If the current template cannot start, the replacement of a lost or damaged voter may need the
+  // update. The lost or damaged voter will never be healthy, so the update does not wait for it.
   const isNeeded = state.members.some(mayNeedNewTemplate);
   const awaitsSuccessor = (one: MemberState) => isNeeded && (isLost(one) || isOnlyDamaged(one));
   const absent = voters(state).find(
     (one) => !isHealthy(one) && !mayNeedNewTemplate(one) && !awaitsSuccessor(one),
   );
-  // A successor that a hibernation waits for may need the update too.
+  // A hibernation waits for a replacement member, and that member may need the update too.
   const staysUp = isNeeded && conditionIn(cluster.status, 'Hibernated')?.reason === 'Waiting';
   const isServing = (staysUp || !cluster.spec.hibernate) && meetsPreconditions(input, 'quorum');
   if (mayRestoreQuorum(input))

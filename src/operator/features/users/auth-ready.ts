@@ -92,7 +92,7 @@ function refusedVerdict(
   const secret = rootSecret(cluster);
   const isAsked = cluster.spec.auth !== undefined && access !== undefined;
   const problem = isAsked ? planAccess(cluster, access, advice).own.problem : undefined;
-  // The Secret may well hold the right password.
+  // The Secret only cannot be read at the moment, and may well hold the right password.
   if (problem?.reason === 'SecretUnreadable') return { status: 'False', ...problem };
   // Without spec.auth, root's Secret is read only after the first refusal.
   if (access === undefined ? !conditionIn(cluster.status, 'AuthReady') : access.hasLoginLeft) {

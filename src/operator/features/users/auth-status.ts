@@ -5,8 +5,8 @@ import { reportedRevocations } from './revocations.ts';
 
 /**
  * Records what etcd last said about authentication. Removing `spec.auth` leaves authentication on,
- * and only this record then names root's Secret. The record ends once etcd says that authentication
- * is off.
+ * and only `status.auth` then names root's Secret. The record ends once etcd says that
+ * authentication is off.
  */
 export function authStatus(
   cluster: EtcdCluster,

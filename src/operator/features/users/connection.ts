@@ -90,8 +90,9 @@ function tlsTexts(
   }
   const pem = copy(shared, tlsFiles.certificate)[tlsFiles.certificate] ?? '';
   const named = /^CN=(.*)/m.exec(readCertificates(pem)[0]?.subject ?? '')?.[1];
-  // A request without a token acts as the user that the certificate names, so that user must have
-  // no role beyond this user's. cert-manager needs some name, and gets the Secret's name.
+  // A request without a token acts as the user that the client certificate names. So the shared
+  // certificate is handed out only if that user has no role beyond this user's. cert-manager
+  // requires some common name and gets the Secret's name, which counts as naming no user.
   const addsNoRole = (one: DesiredUser) =>
     one.name === named && one.roles.every((role) => user.roles.includes(role));
   const lent =

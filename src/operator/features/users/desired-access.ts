@@ -27,7 +27,10 @@ export type DesiredUser = {
   readonly roles: readonly string[];
   readonly secret: SecretSource | undefined;
   readonly mayHaveOldPassword?: boolean;
-  /** Undefined for a built-in user, for which only the essentials are reconciled. */
+  /**
+   * The EtcdUser that declares the user. Undefined for root and the operator's own user, for which
+   * only the essentials are reconciled.
+   */
   readonly by: EtcdUser | undefined;
 };
 
@@ -39,7 +42,9 @@ export type DesiredAccess = {
   readonly idle: ReadonlyMap<string, Cause>;
 };
 
-/** The users and roles that etcd should have. If two objects declare the same, the older wins. */
+/**
+ * The users and roles that etcd should have. If two objects declare the same name, the older wins.
+ */
 export function desiredAccess(
   cluster: EtcdCluster,
   roles: readonly EtcdRole[],
@@ -118,7 +123,7 @@ export function operatorSecret({ metadata }: EtcdCluster): SecretSource {
 
 /**
  * Whether an object that is being deleted yields its name to another object. A certificate must end
- * with its EtcdUser, so such a user is deleted in etcd before a successor gets the name.
+ * with its EtcdUser, so such a user is deleted in etcd before another EtcdUser gets the name.
  */
 function givesWay(one: Declared): boolean {
   const { isBeingDeleted, finalizers } = one.metadata;

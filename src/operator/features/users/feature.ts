@@ -47,8 +47,8 @@ const report: Reporter = (input, _, soFar) => {
 };
 
 /**
- * The API server keeps such a role where it is already stored, but would refuse it at any other
- * site.
+ * Warns about roles with an empty prefix. The API server keeps such a role if it is already stored,
+ * but would refuse it in another Kubernetes cluster.
  */
 function emptyPrefixes({ observed }: PlanInput): readonly Warning[] {
   const names = (observed.access?.roles ?? [])
@@ -105,11 +105,13 @@ export const users: Feature = {
   polls: ({ cluster, observed }, status) =>
     isUnmet(status, 'AuthReady') ||
     [...(observed.access?.passwords.values() ?? [])].some(({ kind }) => kind !== 'current') ||
-    // A namespace's consent to a copy wakes no pass.
+    // No event tells the operator when a namespace consents to a copy of a user's Secret, so the
+    // cluster is polled.
     (observed.access?.users ?? []).some(({ status: own }) =>
       own?.secretCopies?.some(({ state }) => state !== 'Delivered'),
     ) ||
-    // A failover needs a valid token, and only etcd's default token is sure to outlast a rest.
+    // A failover needs a valid token. Only etcd's default token is sure to outlast the long polling
+    // interval of an idle cluster.
     ['auth-token', 'auth-token-ttl'].some(
       (flag) => optionValue(cluster.spec.etcdOptions, flag) !== undefined,
     ),

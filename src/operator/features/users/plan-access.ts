@@ -65,7 +65,8 @@ export function planAccess(
     const { uid, isBeingDeleted } = user.by.metadata;
     const entry: AccessDiff = { changes: record?.changesFor(user) ?? [], problem: undefined };
     entries.push(...entry.changes);
-    // A missing entry in the record is not drift, but the finalizer waits for the entry's removal.
+    // The operator lists the users that it manages in a record in etcd (user-record.ts). A missing
+    // entry there is not drift, but the finalizer waits for the entry's removal.
     declared.set(uid, isBeingDeleted ? joined([gapOf(user), entry]) : gapOf(user));
   }
   const toSwitch = switching(cluster, found);

@@ -23,7 +23,8 @@ import type { StepInput } from '../../core/step.ts';
 export function withPublicReports(input: StepInput): StepInput {
   const { observed, cluster } = input;
   const guarded = observed.views.flatMap((view) => (view.kind === 'public' ? [view.report] : []));
-  // In the pass that enables authentication, some members have still reported their term.
+  // In the pass that enables authentication, some members may have answered just before, and so
+  // have reported their term.
   const reports = reportsIn(observed);
   const { term, leaderId } = leaderOf(reports);
   const leader =
@@ -82,8 +83,8 @@ function behindClosedPort(
 }
 
 /**
- * Guesses the list from the status, for a takeover's Go members, which lack the metric of voters.
- * The status may have missed the last change, so it is corrected:
+ * Guesses the list from the status, for Go etcd members that are being taken over, whose metrics do
+ * not list the voters. The status may have missed the last change, so it is corrected:
  * - With a quorum, voters that have no objects left were removed if no quorum could exist with
  *   them.
  * - Without a quorum, a removed member is recognised by how it exits. A learner was promoted if a
@@ -120,7 +121,7 @@ function knownMembers(input: StepInput): readonly ListedMember[] {
   // During a restore, the recorded members belong to the old cluster but have the same names.
   const isRestoring = activeRestore(cluster) !== undefined && successors.length > 0;
   const recorded = isRestoring ? [] : (cluster.status?.members ?? []);
-  // A founder votes from the start, even if it has no workload yet.
+  // An initial member of a new cluster votes from the start, even if it has no workload yet.
   const founders = observed.workloads.flatMap(({ bootstrap }) =>
     bootstrap.initialClusterState === 'new' ? bootstrap.initialCluster : [],
   );

@@ -1,7 +1,8 @@
 /**
- * A certificate ends with its user. Before the operator deletes a user, it records the name and the
- * time in its list in etcd (user-record.ts), and members refuse older certificates with that name.
- * The status repeats the last records, because a restore from an older backup loses them.
+ * A user's certificates are revoked when the user is deleted. Before the operator deletes a user,
+ * it records the name and the time in a list in etcd (user-record.ts). Members then refuse older
+ * certificates with that name. The status repeats the last records, because a restore from an older
+ * backup loses them.
  */
 
 import {
@@ -44,10 +45,10 @@ export function reportedRevocations(cluster: EtcdCluster, found: FoundAccess | u
 }
 
 /**
- * The revocation that must precede a change. A rebuilt cluster deletes the users that are not
- * declared, although their EtcdUsers may only be late, as in a later sync wave of Argo CD. Their
- * certificates must work again then, so a cluster revokes no undeclared user's certificates on its
- * first day.
+ * The revocation that must precede a change. A cluster that is recreated from its backups deletes
+ * the users that are not declared, although their EtcdUsers may only be late, as in a later sync
+ * wave of Argo CD. Their certificates must work again then, so a cluster revokes no undeclared
+ * user's certificates on its first day.
  */
 export function revocationBefore(
   { endsCertificatesOf: user, isUndeclared }: AccessChange,

@@ -5,7 +5,10 @@ import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { UserCertificates } from '../../core/observed/tls.ts';
 import { desiredAccess } from './desired-access.ts';
 
-/** The number is limited, because every pass reads each user's Secret by name. */
+/**
+ * At most this many users get a certificate, because every reconcile pass reads each such user's
+ * Secret by name.
+ */
 const USERS_MAX = 64;
 const validSecretName = /^[a-z0-9.-]{1,253}$/;
 

@@ -4,8 +4,8 @@
  * of the data.
  *
  * The record is a role that no user has, with one permission for each name, so it takes no key and
- * no revision from applications. A replica records every name that it declares, and its follower
- * copies none of those names from the source.
+ * no revision from applications. A replica cluster records every name that it declares, and the
+ * users and roles with those names are not copied from its source cluster.
  */
 import { entryPrefixes, maybeRevocation } from '../../../base/reports/reserved-users.ts';
 import { isReplica, replicaStatusOf } from '../../api/cluster/replica.ts';

@@ -13,9 +13,10 @@ import { memberName } from '../../../resources/names.ts';
 import { isRefusal } from './refused-writes.ts';
 
 /**
- * Once a trial has passed, checks whether the API server would refuse the restored member's claim.
- * That matters because the old volumes are kept, so stopping their members frees no storage quota.
- * The check is a dry run, which leaves nothing behind if the restore is withdrawn.
+ * Once the trial restore of a backup has succeeded, checks whether the API server would refuse the
+ * restored member's claim. That matters because the old volumes are kept, so stopping their members
+ * frees no storage quota. The check is a dry run, which leaves nothing behind if the restore is
+ * withdrawn.
  */
 export async function withClaimRefusal(
   client: ApiVerbs<'create'>,

@@ -3,7 +3,7 @@ import { isMap } from '../../../api/unknown-fields.ts';
 import { type ApiVerbs, ignoring } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 
-/** The read is short, because the pass may be repairing a cluster. */
+/** The timeout is short, because the waiting reconcile pass may be repairing a cluster. */
 const POLICIES_READ_MS = 3_000;
 
 /**
@@ -22,7 +22,7 @@ export async function readGovernedResources(
   if (lists === undefined) return undefined;
   const [ranges, quotas] = lists;
   if (quotas.items.some(dependsOnQosClass)) return ['cpu', 'memory'];
-  // Each field of a limit but its type is a map of resources.
+  // Every field of a LimitRange item except `type` is a map from resources to quantities.
   return ranges.items
     .flatMap(({ spec }) => spec?.limits ?? [])
     .flatMap((item) => Object.values(item).filter(isMap).flatMap(Object.keys));

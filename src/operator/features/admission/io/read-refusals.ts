@@ -5,7 +5,7 @@ import type { Observed, ObservedPod } from '../../../core/observed.ts';
 import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
 
-/** Events only explain, so a pass does not wait long for them. */
+/** The timeout is short, because events only improve the messages in the status. */
 const EVENTS_READ_MS = 3_000;
 /** A refused pod, and a failure to provision, attach or mount, show only in these events. */
 const failures: readonly string[] = [

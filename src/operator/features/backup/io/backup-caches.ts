@@ -9,7 +9,10 @@ import {
 import { havingLabel, type Resource, resources } from '../../../kubernetes-client/resources.ts';
 import { backupLabel } from '../../../resources/labels.ts';
 
-/** The names of the objects that a change must queue. These objects need not exist. */
+/**
+ * The names of the backup, schedule and cluster to reconcile after a change. These objects need not
+ * exist.
+ */
 type Concerned = Partial<Record<'backup' | 'schedule' | 'cluster', string | undefined>>;
 
 /**
@@ -68,7 +71,8 @@ function concernedBy(resource: Resource, change: ObjectChange<Changed>): Concern
   const { metadata, spec } = change.after ?? change.before ?? {};
   const { name, labels, ownerReferences } = metadata ?? {};
   const owner = ({ kind }: Resource) => ownerReferences?.find((one) => one.kind === kind)?.name;
-  // An object's status does not queue the object itself, so that status writes cause no loop.
+  // A change of only an object's status does not queue that object, so that status writes cause no
+  // loop.
   const itself = hasNonStatusChange(change) ? name : undefined;
   if (resource === resources.etcdBackup)
     return { backup: itself, schedule: labels?.[scheduleLabel], cluster: spec?.clusterRef };

@@ -34,7 +34,10 @@ export class BackupObjects {
     this.#assertMayAct = assertMayAct;
   }
 
-  /** All in the namespace, or only those that refer to this cluster. */
+  /**
+   * Returns all cached objects of this kind in the namespace or, with `clusterName`, only those
+   * that refer to that cluster.
+   */
   all(resource: Resource, clusterName?: string): readonly KubernetesObject[] {
     const [cache, { namespace }] = [this.#caches.of(resource), this.client];
     if (clusterName === undefined) return cache?.inNamespace(namespace) ?? [];
@@ -51,7 +54,7 @@ export class BackupObjects {
     return cached ?? (await this.client.get<T>(resource, this.#named(name)));
   }
 
-  /** Oldest first. */
+  /** Returns the Job's pods, oldest first. */
   async podsOf({ metadata }: V1Job): Promise<readonly V1Pod[]> {
     const selector = matching({ 'batch.kubernetes.io/job-name': metadata?.name ?? '' });
     const { items } = await this.client.list<V1Pod>(resources.pod, this.client.namespace, selector);

@@ -1,8 +1,9 @@
 import type { FeatureIo } from '../../../feature.ts';
 
 /**
- * Keeps a cluster from resting after a first pass that ran before the backups were listed, because
- * the end of that list wakes no cluster.
+ * Requests one more reconcile pass if a cluster's first pass ran before the EtcdBackups were
+ * listed. The end of that list triggers no pass, so the cluster would otherwise wait for its long
+ * polling interval.
  */
 export function awaitFirstList(): FeatureIo {
   let [isFirst, isListed] = [true, false];

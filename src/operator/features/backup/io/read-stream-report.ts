@@ -6,7 +6,7 @@ const TIMEOUT_MS = 3_000;
 /** Several times the size of a full report. */
 const REPORT_BYTES_MAX = 64 * 1024;
 
-/** Fetches the report of a running `etcd-ts backup stream`. */
+/** Fetches the report of a running `etcd-ts backup stream`, the process of a continuous backup. */
 export async function readStreamReport(address: string, port: number): Promise<StreamReport> {
   const url = `http://${hostPortText({ host: address, port })}/status`;
   const { text } = await httpGet(url, AbortSignal.timeout(TIMEOUT_MS), REPORT_BYTES_MAX);

@@ -17,8 +17,9 @@ import { REFUSED_RETRY_MS } from './backup-reconciler.ts';
 const REFUSED_MAX = 1_000;
 
 /**
- * Manages trial restore Jobs, one per cluster. A rejection does not fail the pass, so the running
- * cluster is still reconciled.
+ * Manages trial restore Jobs, one per cluster. A trial restores a backup into temporary space, to
+ * prove that the backup is usable. If the API server rejects the Job, the reconcile pass does not
+ * fail, so the running cluster is still reconciled.
  */
 export class RestoreTrials {
   readonly #clock: Clock;

@@ -26,13 +26,16 @@ import { reconcileStream } from './stream-reconciler.ts';
 /** Marks a CronJob's Job once its EtcdBackup has been created. */
 const recorded = 'etcd-ts.dev/recorded';
 
-/** The polling interval: no event tells a schedule about its cluster's changes or its stream. */
+/**
+ * The polling interval: no event tells a schedule about its cluster's changes or about its
+ * continuous backup.
+ */
 const LOOK_MS = 10_000;
 const WAIT_MS = 1_000;
 
 /**
- * Maintains a schedule's CronJob and stream, and an EtcdBackup for each Job. Kubernetes starts the
- * Jobs, so backups continue while no operator runs.
+ * Maintains a schedule's CronJob and its continuous backup (the stream), and an EtcdBackup for each
+ * Job. Kubernetes starts the Jobs, so backups continue while no operator runs.
  */
 export async function reconcileSchedule(
   deps: BackupDependencies,
@@ -63,7 +66,10 @@ export async function reconcileSchedule(
   return isSoon ? WAIT_MS : LOOK_MS;
 }
 
-/** Makes one more backup from the schedule's template, which counts towards its history. */
+/**
+ * Makes one more backup from the schedule's template, and that backup counts towards the schedule's
+ * history limits.
+ */
 export async function saveVerified(objects: BackupObjects, { name, place }: SaveBackup) {
   const object = objects.cached(resources.etcdBackupSchedule, place);
   if (object === undefined) throw new Error(`EtcdBackupSchedule ${place} does not exist`);
@@ -146,7 +152,9 @@ async function createBackup(
   await objects.create(resources.etcdBackup, backup);
 }
 
-/** By their completion time; ISO times sort correctly as strings. */
+/**
+ * Returns the schedule's backups, sorted by completion time. ISO times sort correctly as strings.
+ */
 function backupsOf(objects: BackupObjects, { metadata }: EtcdBackupSchedule) {
   const endOf = ({ status }: EtcdBackup): string => status?.completionTime ?? '';
   return objects

@@ -23,9 +23,9 @@ import { type BackupDependencies, sourceOf } from './backup-reconciler.ts';
 import { readStreamReport } from './read-stream-report.ts';
 
 /**
- * Creates, updates or deletes the Deployment of a schedule's continuous backup, and returns the
- * stream's state; undefined if the schedule has no `continuous`. A refusal by the API server is
- * reported in that state and does not hold up the schedule's snapshots.
+ * Creates, updates or deletes the Deployment of a schedule's continuous backup (the stream), and
+ * returns the stream's state; undefined if the schedule has no `continuous`. A refusal by the API
+ * server is reported in that state and does not hold up the schedule's snapshots.
  */
 export async function reconcileStream(deps: BackupDependencies, schedule: EtcdBackupSchedule) {
   const state = await keepDeployment(deps, schedule).catch((error: unknown) =>

@@ -11,7 +11,10 @@ import { failoverBounds } from '../rate-limit.ts';
 import { planUnready, type UnreadyAction } from '../unready.ts';
 import { Failovers } from './failovers.ts';
 
-/** The pause before a pod is marked again: its kubelet has undone the mark, or the write failed. */
+/**
+ * The pause before a silent member's pod is marked as not ready again. That is needed if its
+ * kubelet has undone the mark, or if the write has failed.
+ */
 const MARK_PAUSE_MS = { done: 10_000, failed: 1_000 };
 
 /**
@@ -25,8 +28,9 @@ class FleetMarks {
 }
 
 /**
- * Fails over outside the passes. When a stream breaks, this decides from what is already known,
- * because asking the members or the API server first would prolong the outage.
+ * Replaces a dead leader without waiting for a reconcile pass. When a member's Failover.Observe
+ * stream breaks, this decides from what is already known, because asking the members or the API
+ * server first would prolong the outage.
  */
 export class FailoverIo implements FeatureIo {
   readonly #context: Context;

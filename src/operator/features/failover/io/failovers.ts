@@ -11,11 +11,17 @@ import { type FailoverRecord, failoverBounds } from '../rate-limit.ts';
 
 /** An election that takes longer than this is not attributed to the failover. */
 const ELECTION_MS_MAX = 60_000;
-/** Silence that triggers a closer check: a few heartbeats at the shortest usual interval. */
+/**
+ * A leader that is silent for this long is checked more closely. It is a few heartbeats at the
+ * shortest usual interval.
+ */
 const SUSPICION_MS = 250;
 const CALL_TIMEOUT_MS = 2_000;
 
-/** Runs one cluster's failovers, remembers them for the rate limit, and times their elections. */
+/**
+ * Runs one cluster's failovers, which are early elections after the death of a leader. It also
+ * remembers them for the rate limit, and times their elections.
+ */
 export class Failovers {
   readonly #clock: Clock;
   readonly #streams: () => readonly ObservedStream[];

@@ -1,4 +1,7 @@
-/** Asks a member whether live keys or history fill a store that has raised the alarm NOSPACE. */
+/**
+ * After a NOSPACE alarm, asks a member whether its database is filled by live keys or by old
+ * revisions.
+ */
 import { methods } from '../../../../proto/generated/descriptors.ts';
 import { alarmsIn } from '../../../core/alarms.ts';
 import { type Observed, reportsIn } from '../../../core/observed.ts';

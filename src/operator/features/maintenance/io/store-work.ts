@@ -14,9 +14,10 @@ type StoreAction = ActionOf<'defragment' | 'compact'>;
 type Kind = StoreAction['kind'];
 
 /**
- * How many of each kind may run at once. A defragmentation copies a store, and the clusters of a
- * fleet often share their disks and one schedule. A compaction ends an outage, so it has its own
- * places. No namespace gets more than half of the places.
+ * How many defragmentations and compactions may run at once, across all clusters. Each takes one of
+ * these places. A defragmentation copies a database, and clusters often share their disks and one
+ * schedule. A compaction ends an outage, so compactions have places of their own. No namespace gets
+ * more than half of the places.
  */
 const PLACES: Readonly<Record<Kind, number>> = { defragment: 8, compact: 32 };
 
@@ -99,8 +100,8 @@ export class StoreWork {
   }
 
   /**
-   * Starts a batch in the background. Returns false, and runs nothing, if the batch has no
-   * defragmentation or compaction. `run` must not reject.
+   * Starts `batch`, a list of planned actions, in the background. Returns false, and runs nothing,
+   * if the batch has no defragmentation or compaction. `run` must not reject.
    */
   start(batch: readonly Action[], run: () => Promise<unknown>): boolean {
     const job = this.#jobs.find(({ action }) => batch.includes(action));

@@ -26,8 +26,9 @@ const RECHECK_MS = 30_000;
 type Outcome = { readonly object?: string; readonly problem?: MonitoringProblem };
 
 /**
- * Writes and deletes one cluster's monitoring objects beside its passes. A PrometheusRule goes
- * through an admission webhook, which may hang during the very outage that a pass must repair.
+ * Writes and deletes one cluster's monitoring objects in the background, apart from its reconcile
+ * passes. A PrometheusRule goes through an admission webhook, which may hang during the very outage
+ * that a pass must repair.
  */
 export class MonitoringWriter {
   readonly #options: MonitoringWriterOptions;

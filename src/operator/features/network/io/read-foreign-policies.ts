@@ -11,7 +11,8 @@ export const foreignPolicySelector = lackingLabel(labelKeys.clusterUid);
 const LIST_MS = 10_000;
 
 /**
- * Asks the API server, and keeps only the verdict on each policy. Undefined if that is forbidden.
+ * Lists the namespace's NetworkPolicies from the API server, and keeps only how each policy affects
+ * the members. Undefined if the operator may not list them.
  */
 export async function readForeignPolicies(
   client: ApiVerbs<'list'>,

@@ -19,8 +19,9 @@ import { type Adoption, childAdoption, planAdoption } from '../restored-objects.
 type Client = ApiVerbs<'get' | 'mergePatch'>;
 
 /**
- * Adopts what a backup tool has restored. The returned blocker ends the pass, because the pass has
- * read some of these objects as foreign. Returns undefined if there was nothing to adopt.
+ * Adopts the Kubernetes objects that a tool like Velero has restored. The returned blocker ends the
+ * reconcile pass, because the pass has already treated some of these objects as not its own.
+ * Returns undefined if there was nothing to adopt.
  */
 export async function adoptRestored(
   client: Client,

@@ -19,9 +19,9 @@ const claiming: Blocker = {
 };
 
 /**
- * Looks for earlier data while a cluster has neither a volume nor a workload. The returned blocker
- * ends the pass. Returns undefined if the cluster may go on. `cached` has the cluster's labelled
- * claims and workloads.
+ * Looks for an earlier cluster's data (stray-volumes.ts) while a cluster has neither a volume nor a
+ * workload. The returned blocker ends the pass. Returns undefined if the cluster may go on.
+ * `cached` has the cluster's labelled claims and workloads.
  */
 export async function claimStrayVolumes(
   reader: Reader,

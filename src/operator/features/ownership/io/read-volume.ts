@@ -1,6 +1,6 @@
 /**
- * Runs a Job that reads a claim's volume, or something about it, and records the result on the
- * claim.
+ * Runs a Job that answers a question about a claim, such as which member's data its volume holds.
+ * The answer is recorded in an annotation of the claim.
  */
 
 import type {
@@ -51,7 +51,7 @@ type Claim = V1PersistentVolumeClaim;
 /** A Job whose termination message becomes an annotation of a claim. */
 export type Question = {
   readonly annotation: string;
-  /** If set, the answer holds only while this stays the same. */
+  /** If set, a recorded answer is valid only for as long as this value stays the same. */
   readonly round?: string;
   readonly template: V1PodTemplateSpec;
   readonly isAnswer: (text: string) => boolean;

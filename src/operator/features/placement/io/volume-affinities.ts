@@ -48,8 +48,8 @@ export class VolumeAffinities {
     this.#hasUnread = false;
     const readOne = async ({ metadata, spec }: V1PersistentVolumeClaim) => {
       const [uid, name] = [metadata?.uid ?? '', spec?.volumeName];
-      // A rebuild retains a claim before it removes the member, so such a claim may still be in
-      // use.
+      // The operator marks a failed member's claim as retained before it removes the member, so
+      // such a claim may still be in use.
       const isKept = metadata?.annotations?.[annotationKeys.keptUntil] !== undefined;
       if (!name || (metadata?.labels?.[labelKeys.retained] === 'true' && !isKept)) return [];
       const terms = await this.#client

@@ -1,4 +1,6 @@
-/** Reads the ConfigMap of the quotas, and what the members have counted. */
+/**
+ * Reads the ConfigMap with the quotas of key prefixes, and the usage that the members have counted.
+ */
 import { shortened } from '../../../../base/text/shortened.ts';
 import { Code } from '../../../../proto/errors.ts';
 import { methods } from '../../../../proto/generated/descriptors.ts';

@@ -1,4 +1,7 @@
-/** Reads and writes the follower's Deployment. The operator may not watch that kind. */
+/**
+ * Reads and writes the Deployment of the follower, the process that replays a source cluster's
+ * changes on a replica cluster. The operator has no permission to watch Deployments.
+ */
 import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
 import { httpGet } from '../../../../base/net/http-get.ts';
 import { hostPortText } from '../../../../base/net/proxy.ts';

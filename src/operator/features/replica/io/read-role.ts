@@ -1,4 +1,4 @@
-/** Asks one member whether its cluster is a replica. */
+/** Asks one member whether its cluster is a replica, which is a live copy of another cluster. */
 import { shortened } from '../../../../base/text/shortened.ts';
 import { Code } from '../../../../proto/errors.ts';
 import { methods } from '../../../../proto/generated/descriptors.ts';
@@ -12,8 +12,8 @@ import type { ObservedRole, ReplicaRecord } from '../observed.ts';
 const textLengthMax = 1_024;
 
 /**
- * Undefined if no member answers. Other clusters are not asked, because a replica's streams show
- * that it is a replica.
+ * Returns undefined if no member answers. A cluster with no sign of being a replica is not asked,
+ * because a replica's members also report that role on their Failover.Observe streams.
  */
 export async function readRole(
   cluster: EtcdCluster,

@@ -86,8 +86,9 @@ async function answerInTime(reader: Reader, claim: Claim, question: Question) {
 }
 
 /**
- * The answers survive edits of the spec, so that a temporary failure of a later read cannot end the
- * wait for a choice.
+ * Compares the data on an earlier cluster's volumes with the backups. The Jobs' answers survive
+ * edits of the spec, so that a temporary failure of a later read cannot end the wait for a person's
+ * choice.
  */
 async function compare(
   reader: Reader,

@@ -55,7 +55,7 @@ import { withRefusedWrites } from './dry-run.ts';
 
 export type Client = ApiVerbs<'get' | 'list' | 'create' | 'mergePatch' | 'delete'>;
 
-/** A comparison of hashes is valid for this long, and only for the same voters. */
+/** A comparison of the voters' data hashes is valid for this long, and only for the same voters. */
 const HASHES_FRESH_MS = 60_000;
 /** A change that has failed is not retried for this long. */
 const RETRY_MS = 5_000;
@@ -153,7 +153,10 @@ class OldInstallation {
     return withSavedRecord(cluster, record, set, claims.items.length > 0);
   }
 
-  /** A foreign object of this name counts as absent, so the status reports the failed creation. */
+  /**
+   * Reads one of the objects of safeguards.ts. A foreign object of this name counts as absent, so
+   * that the status reports the failed creation.
+   */
   async #safeguard(cluster: EtcdCluster, resource: Resource) {
     const at = { namespace: cluster.metadata.namespace, name: ownNames(cluster).safeguard };
     const object = await this.#client.get(resource, at);
@@ -161,7 +164,8 @@ class OldInstallation {
   }
 
   /**
-   * Runs before the members are asked, so that their list shows what a stopped pod's hook has done.
+   * Runs before the members are asked, so that their member list shows what the preStop hook of a
+   * stopped old pod has done.
    */
   async read(cluster: EtcdCluster): Promise<void> {
     const { source, phase } = takeoverOf(cluster) ?? {};
@@ -184,9 +188,9 @@ class OldInstallation {
   }
 
   /**
-   * Gives a new resourceVersion to the objects through which an old member is stopped, and reads
-   * all objects again. A pod that the StatefulSet keeps is never deleted, so it is not patched, and
-   * its owner finds no mark on it.
+   * Makes any delayed write that would stop an old member fail. It gives a new resourceVersion to
+   * the objects that such a write changes, and reads all objects again. A pod that the StatefulSet
+   * keeps is never deleted, so it is not patched, and its owner finds no mark on it.
    */
   async revokeStops(cluster: EtcdCluster, time: string): Promise<void> {
     const { source, phase } = takeoverOf(cluster) ?? {};
@@ -437,7 +441,10 @@ function secretNames({ copies, login }: Source): readonly string[] {
   return [...Object.keys(copies), ...originals.map(({ name }) => name)];
 }
 
-/** A retired pod that its owner has started again is not asked: it may be another cluster. */
+/**
+ * The old pods to call. A pod that the operator has stopped for good, but that the StatefulSet's
+ * owner has started again, is left out: it may be another cluster.
+ */
 function targetsOf(
   cluster: EtcdCluster,
   source: Source,

@@ -8,7 +8,10 @@ import { secretAnnotations, tlsFiles } from '../../../resources/tls-names.ts';
 
 const serialBytes = 16;
 
-/** The Secret of a plan, with a new key where a certificate is to be issued. */
+/**
+ * Builds the Secret that a plan describes. If the plan issues a certificate, that certificate gets
+ * a new key.
+ */
 export function secretOf(cluster: EtcdCluster, plan: SecretPlan): V1Secret {
   const { certificate, key } = pairFor(plan.pair);
   const texts = {

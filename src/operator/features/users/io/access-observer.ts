@@ -136,8 +136,8 @@ export class AccessObserver {
       this.logins.confirm(name);
       const isRoot = this.etcd.found?.users.get(name)?.includes(rootRole);
       if (name !== operatorUser || !isRoot || !this.logins.leaveRoot()) continue;
-      // Log in now, because the next pass may be a minute away. A failover needs a token, and a
-      // login is impossible without a leader.
+      // Log in now, because the next pass may be a minute away. Replacing a dead leader early needs
+      // a token, and a login is impossible without a leader.
       await readAuthStatus(client).catch(() => undefined);
     }
   }

@@ -143,7 +143,8 @@ export class AccessReconciler {
     }
     const member = ableMember(managed);
     if (member === undefined) throw new Error('no member is available to change users');
-    // These changes are harmless until the last is made, so a restarted operator can repeat them.
+    // The changes that precede the requested change are harmless by themselves, so a restarted
+    // operator can repeat them.
     const first = change.do === 'enable' ? access.unprovenPasswords() : [];
     const revocation = revocationBefore(change, cluster, access.etcd.found, clock.wallMs());
     try {
@@ -284,8 +285,8 @@ function isManaged({ spec }: EtcdCluster, { roles, users }: DeclaredAccess): boo
 }
 
 /**
- * A demand for a token shows authentication before the status does, such as after an upgrade of the
- * operator.
+ * Whether the cluster uses authentication. A member that has demanded a token shows that before the
+ * status does, such as after an upgrade of the operator.
  */
 function usesAuth({ cluster, access }: ManagedCluster): boolean {
   return cluster.status?.auth !== undefined || access.tokens.wasDemanded;

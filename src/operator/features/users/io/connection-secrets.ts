@@ -46,7 +46,7 @@ export class ConnectionSecrets {
   readonly #options: SecretWriterOptions;
   /** By the UID of the EtcdUser. */
   readonly #checks = new Map<string, Check>();
-  /** Whether the last round has left Secrets for the next round. */
+  /** Whether the last pass has left Secrets for the next pass to check. */
   isBehind = false;
 
   constructor(options: SecretWriterOptions) {
@@ -133,7 +133,7 @@ export class ConnectionSecrets {
     const changes = Object.entries(texts)
       .map(([key, text]) => [key, text && Buffer.from(text).toString('base64')] as const)
       .filter(([key, value]) => value !== undefined && value !== (found?.data?.[key] ?? null));
-    // A user that outlives its object keeps its Secret.
+    // With `Retain`, the etcd user outlives its EtcdUser, and so keeps its Secret.
     const ownerReferences =
       user.reclaimPolicy === 'Retain' ? [] : [{ apiVersion, kind: user.kind, name, uid }];
     const isOwnerRight = found?.metadata?.ownerReferences?.[0]?.uid === ownerReferences[0]?.uid;

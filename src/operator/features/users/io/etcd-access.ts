@@ -73,8 +73,8 @@ export class EtcdAccess {
     if (!hasOnlyOwnChanges) this.#forget();
     this.#status = status;
     this.#ownChanges = 0;
-    // Roles are read first. "User not found" then refers to the caller, whose certificate names no
-    // user.
+    // Roles are read first. An error "user not found" from such a read can only be about the
+    // caller, whose certificate names no user.
     await inTurn([userRecordRole, ...wanted.roles.map(({ name }) => name)], async (name) => {
       if (!this.#roles.has(name)) this.#roles.set(name, await readRole(client, name));
     });

@@ -16,7 +16,7 @@ export class OperatorLogins {
     this.#tokens = tokens;
   }
 
-  /** The operator's own user, or root until the own user can log in. */
+  /** The operator's own etcd user, or root until that user can log in. */
   get user(): UserCredentials | undefined {
     const [own, root] = [this.#credentials(operatorUser), this.#credentials(rootUser)];
     if (this.#isLoggedInAsRoot) return root;
@@ -33,7 +33,7 @@ export class OperatorLogins {
     });
   }
 
-  /** Takes what the user's Secret holds now. */
+  /** Records the password that the user's Secret holds now. */
   declare(name: string, password: string | undefined): void {
     const before = this.#credentials(name);
     if (before === undefined || before.password === password) this.#former.delete(name);
@@ -41,7 +41,7 @@ export class OperatorLogins {
     this.#declared.set(name, password === undefined ? undefined : { name, password });
   }
 
-  /** etcd has the declared password of this user. */
+  /** Records that etcd has the declared password of this user. */
   confirm(name: string): void {
     this.#former.delete(name);
   }

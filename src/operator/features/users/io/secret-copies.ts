@@ -3,6 +3,8 @@
  * cross namespaces, so the user's status is the only list of its copies. A copy is listed there
  * before it is written, and until it is deleted. So a crash leaves no copy that the next operator
  * does not know.
+ *
+ * Another namespace gets a copy only if it has consented, by an entry in a ConfigMap.
  */
 import type { Clock } from '../../../../base/clock.ts';
 import type { Log } from '../../../../base/log.ts';
@@ -61,7 +63,7 @@ type Check = {
 export class SecretCopies {
   readonly #options: SecretCopiesOptions;
   readonly #checks = new Map<string, Check>();
-  /** Whether the last round has left copies for the next round. */
+  /** Whether the last pass has left copies for the next pass to check. */
   isBehind = false;
 
   constructor(options: SecretCopiesOptions) {
@@ -180,7 +182,10 @@ export class SecretCopies {
   }
 }
 
-/** The copies in the spec and in the status. A user that outlives its object keeps its copies. */
+/**
+ * The copies in the spec and in the status. With `Retain`, the etcd user outlives its EtcdUser, and
+ * so keeps its copies.
+ */
 function copiesOf(user: EtcdUser): readonly Copy[] {
   const { metadata, secretCopies = [], reclaimPolicy, status } = user;
   if (metadata.isBeingDeleted && reclaimPolicy === 'Retain') return [];
@@ -214,7 +219,10 @@ function writtenStatus(at: ObjectName, { keys = {} }: SecretCopy, data: SecretDa
   return unready(at, 'KeyMissing', message);
 }
 
-/** Each entry has its own field manager, so the command keeps the ConfigMap's other entries. */
+/**
+ * The status of a copy whose namespace has not consented, with the command that consents. Each
+ * entry of the consent ConfigMap has its own field manager, so the command keeps the other entries.
+ */
 function withoutConsent({ metadata }: EtcdUser, at: ObjectName): CopyStatus {
   const entry = `--from-literal=${at.name}=${titleOf(metadata)}`;
   const create = ['kubectl', '-n', at.namespace, 'create', 'configmap', consentConfigMap, entry];
