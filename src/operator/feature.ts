@@ -31,7 +31,7 @@ export type FeatureIo = PassHooks & {
   readonly execute?: { readonly [Kind in Action['kind']]?: Executor<ActionOf<Kind>> };
   /** Called when a member has reported a change, or when a pod or another object has changed. */
   changed?(): void;
-  /** Called periodically, so that the feature can notice a member whose stream has gone silent. */
+  /** Called periodically, so that the feature can notice a member that has stopped reporting. */
   tick?(): void;
   close?(): void;
 };
@@ -103,7 +103,9 @@ export type Context = Surroundings & {
   guarded(work: () => unknown): void;
 };
 
-/** The state that features share among all clusters of one operator. */
+/**
+ * The state that features share among all clusters of one operator, which together are its fleet.
+ */
 export class Fleet {
   readonly #shared = new Map<unknown, unknown>();
 

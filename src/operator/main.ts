@@ -83,7 +83,8 @@ class Operator {
   readonly #log: Log;
   readonly #client: KubernetesClient;
   /**
-   * A separate client for the Lease, so that a renewal never queues behind the passes' handshakes.
+   * A separate client for the Lease, so that a renewal never queues behind the reconcile passes'
+   * handshakes.
    */
   readonly #leaseClient: KubernetesClient;
   readonly #identity = `${hostname()}_${randomUUID()}`;

@@ -19,7 +19,8 @@ export interface Platform {
   /** Writes the copies of connection Secrets. Absent where there are no namespaces. */
   readonly copyClient?: CopyClient | undefined;
   /**
-   * Begins a pass, before the members are asked. Resolves to the cluster that the pass works on.
+   * Begins a reconcile pass, before the members are asked. Resolves to the cluster that the pass
+   * works on.
    */
   prepare?(stored: EtcdCluster): Promise<EtcdCluster>;
   /** Adds the platform's part to the credentials with which the operator calls a member. */

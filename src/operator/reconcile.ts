@@ -54,7 +54,7 @@ export const operatorFeatures: readonly Feature[] = [
   summary,
 ];
 
-/** Plans one pass. The same input gives the same result. */
+/** Plans one reconcile pass. The same input gives the same result. */
 export function reconcile(seen: StepInput, features = operatorFeatures): ReconcileResult {
   return planPass(seen, features);
 }

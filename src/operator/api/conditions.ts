@@ -3,7 +3,7 @@ import type { Condition, EtcdClusterStatus } from './etcd-cluster.ts';
 import type { Reason } from './reasons.ts';
 import { kstatusTypes } from './resource.ts';
 
-/** The conditions of all five resources. */
+/** The conditions of the operator's five custom resources. */
 
 export type Cause = {
   readonly reason: Reason;

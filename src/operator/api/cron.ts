@@ -11,7 +11,7 @@ const fields = [
   { count: 7, value: `[0-7]|${weekdayNames.join('|')}` },
 ];
 
-/** As in a CronJob. */
+/** The same shorthands as in a CronJob. */
 const macros: Readonly<Record<string, string>> = {
   '@hourly': '0 * * * *',
   '@daily': '0 0 * * *',
@@ -59,7 +59,8 @@ export function nextCronMs(
 
 /**
  * Describes how a schedule selects other days here than it would in a CronJob, whose parser differs
- * from cron's in two rules. This is only a warning, because stored windows must keep their days.
+ * from cron's in two rules. This is only a warning, because stored maintenance windows must keep
+ * their days.
  */
 export function cronJobDifference(schedule: string): string | undefined {
   const [, , days = '*', , weekdays = '*'] = schedule.toLowerCase().split(/ +/);
@@ -97,7 +98,7 @@ function acceptedField(field: string, at: number): string {
       return false;
     }
   };
-  // A step from a weekday runs to 7, which is Sunday.
+  // A step that starts at a weekday, such as `mon/2`, runs up to 7, which is Sunday.
   const closed = (item: string): string => (at === 4 ? item.replace(/^(\w+)\//, '$1-7/') : item);
   return bounded
     .split(',')

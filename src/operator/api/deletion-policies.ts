@@ -65,7 +65,7 @@ export const deletionPolicies = [
   ...boundPolicy(
     `protected-namespaces.${apiGroup}`,
     {
-      // Otherwise no namespace could be deleted once the CRD is gone.
+      // With any other policy, no namespace could be deleted once the CRD is gone.
       failurePolicy: 'Ignore',
       paramKind: { apiVersion, kind: clusterKind },
       matchConstraints: deletionsOf('', 'namespaces'),

@@ -144,7 +144,7 @@ export const clusterStatus = reported('The observed state of the cluster.', {
 export type EtcdCluster = {
   /** The uid doubles as the initial-cluster-token, so clusters that reuse a name get other ids. */
   readonly metadata: Omit<ObjectMetadata, 'resourceVersion' | 'createdAt' | 'finalizers'> & {
-    /** Absent for a manifest in a file. */
+    /** The creation time; absent for a manifest in a file. */
     readonly createdAt?: string;
   };
   readonly spec: Parsed<typeof clusterSpec>;
@@ -205,8 +205,8 @@ export const clusterResource: Resource = {
     ['Size', 'integer', '.spec.size', 1],
     ['Updated', 'integer', '.status.updatedMembers', 1],
     ['Cluster-ID', 'string', '.status.clusterID', 1],
-    // These columns are empty while no operation runs. They come last, so that they shift no other
-    // column.
+    // These columns are empty while no operation, such as scaling or a restart, is running. They
+    // come last, so that they shift no other column.
     ['Operation', 'string', '.status.operation.kind'],
     ['Step', 'string', '.status.operation.phase'],
     ['Deadline', 'string', '.status.operation.deadline'],

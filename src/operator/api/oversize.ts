@@ -2,8 +2,8 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 
 /**
  * Bounds on the size of a spec. The API server stores objects with half a million values, nested
- * thousands of levels deep. Such an object would stall other namespaces, because every pass parses,
- * renders and hashes its objects on one shared event loop.
+ * thousands of levels deep. Such an object would stall other namespaces, because every reconcile
+ * pass parses, renders and hashes its objects on one shared event loop.
  */
 const bounds = { values: 10_000, depth: 64 };
 

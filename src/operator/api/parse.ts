@@ -64,7 +64,7 @@ export function parseEtcdCluster(
     problems.push(
       `apiVersion and kind must be ${apiVersion} ${clusterKind}, not ${found.join(' ')}`,
     );
-    // Other kinds have their own rules.
+    // An object of another kind is refused at once, because the checks below would not fit it.
     if (root['kind'] !== clusterKind) return { kind: 'refused', problems };
   }
   const { value: metadata, findings: ofMetadata } = validate(

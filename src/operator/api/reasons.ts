@@ -6,7 +6,7 @@
 /** In Markdown: what the reason means and, if a person must act, what to do. */
 export type ReasonRow = string | readonly [meaning: string, action: string];
 
-/** One table of the manual: the reasons for each status of a condition. */
+/** One table of docs/reference/conditions.md: the reasons for each status of a condition. */
 export type ReasonTable = Readonly<Record<string, Readonly<Record<string, ReasonRow>>>>;
 
 const seeMessage = 'See the message.';
@@ -541,7 +541,7 @@ const backupReady = {
 
 const listDestination = 'Check with `etcd-ts backup list DESTINATION`.';
 
-/** By the backup's phase. */
+/** The reasons of an EtcdBackup's condition `Complete`, by the backup's phase. */
 const complete = {
   Completed: {
     Verified: 'The backup is stored, and has passed a trial restore.',
@@ -652,7 +652,7 @@ const streaming = {
   },
 } as const;
 
-/** These explain another reason, which the condition keeps. */
+/** These reasons appear only in `status.remedies`. They explain the reason of a condition. */
 const remedyOnly = {
   Any: {
     PeersUnreachable: [
@@ -666,7 +666,7 @@ const remedyOnly = {
   },
 } as const;
 
-/** The page marks the place of each table with its key. */
+/** docs/reference/conditions.md marks the place of each table with the table's key. */
 export const reasonTables = {
   summary,
   remedyOnly,

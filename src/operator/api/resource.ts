@@ -1,4 +1,4 @@
-/** What the five resources have in common. */
+/** What the operator's five custom resources have in common. */
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type * as z from 'zod';
 import type { Reason } from './reasons.ts';

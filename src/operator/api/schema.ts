@@ -1,6 +1,6 @@
 /**
- * What the resources' Zod schemas are made of. A schema's input is the manifest and becomes the CRD
- * (crd.ts); its output is the type that the operator works with (validate.ts).
+ * The building blocks of the custom resources' Zod schemas. A schema's input is the manifest and
+ * becomes the CRD (crd.ts); its output is the type that the operator works with (validate.ts).
  */
 import * as z from 'zod';
 import { durationMs, durationPattern } from '../../base/text/duration.ts';
@@ -82,7 +82,7 @@ type TextBounds = {
   readonly minLength?: 1;
   readonly maxLength?: number;
   readonly pattern?: RegExp | string;
-  /** What the pattern asks for, to follow "must be". */
+  /** Describes the pattern in words. The error message puts this after "must be". */
   readonly expected?: string;
 };
 
@@ -178,7 +178,7 @@ export function duration(description: string) {
   return text(description, { maxLength: 32, pattern: durationPattern, expected });
 }
 
-/** The length of a text that `duration` has accepted. */
+/** Converts a duration that `duration` has accepted, such as `5m`, to milliseconds. */
 export function toMs(accepted: string): number {
   return durationMs(accepted) ?? 0;
 }

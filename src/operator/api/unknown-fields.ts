@@ -34,8 +34,8 @@ const advice: ReadonlyMap<string, string> = new Map([
 const toldMax = 10;
 
 /**
- * Lists the fields of the map at `at` that are not among `names`, each with a remedy. `pathsOf`
- * finds the paths of the schema that end in a text.
+ * Lists the fields of the map at `at` that are not among `names`, each with advice on what to write
+ * instead. `pathsOf` returns the schema's field paths that end in the given text.
  */
 export function unknownFields(
   map: unknown,

@@ -49,7 +49,7 @@ export function unknownFieldsIn(schema: z.ZodType, written: unknown, at: string)
   return textsOf(walk.findings, 'doubt');
 }
 
-/** Limits on the findings, because each may become a line of the status and an event. */
+/** Limits on the validation messages, because each may become a line of the status and an event. */
 const told = { countMax: 64, lengthMax: 1_024 };
 
 export function textsOf(

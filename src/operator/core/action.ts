@@ -84,7 +84,7 @@ export type PlatformAction =
   | ({ readonly kind: 'adopt-volume' } & VolumeNamed)
   /**
    * Marks the volume as retained, so that no member uses it. `until` is its expiry time, and
-   * `damage` is the damage that its member has found in the store.
+   * `damage` is the damage that its member has found in the store (database).
    */
   | ({
       readonly kind: 'retain-volume';
@@ -105,9 +105,9 @@ export type PlatformAction =
    */
   | { readonly kind: 'ensure-member'; readonly member: MemberPlan; readonly permit?: Permit }
   /**
-   * Changes a workload without restarting its pod. A founder then joins the cluster at every later
-   * start, instead of bootstrapping a new one. Afterwards, a change of the workload's template
-   * restarts the pod only through `ensure-member`.
+   * Changes a workload without restarting its pod. An initial member then joins the cluster at
+   * every later start, instead of bootstrapping a new one. Afterwards, a change of the workload's
+   * template restarts the pod only through `ensure-member`.
    */
   | ({ readonly kind: 'settle-member' } & WorkloadNamed)
   /** Scales the workload back to exactly one process, without changing its template. */

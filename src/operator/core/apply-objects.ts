@@ -9,7 +9,7 @@ import { act, type Decision, type PlanInput } from './step.ts';
 
 /**
  * Applies the objects that are missing, were rendered differently, or were changed by others.
- * Applying them disturbs no member, so all are applied in one pass.
+ * Applying them disturbs no member, so all are applied in one reconcile pass.
  *
  * An object that is being deleted is skipped until it is gone. Once the cluster has formed, an
  * object that the API server has just refused is skipped too, so that it does not hold up the

@@ -159,8 +159,9 @@ function volumeOf(
 
 /**
  * Returns the volumes that an interrupted rebuild has retained (see `volumeOf`), if the member's
- * workload has been deleted since, by a hibernation or by a user. The member list of a surviving
- * member may have missed a removal, so the status must list the volume's member as a voter too.
+ * workload (StatefulSet) has been deleted since, by a hibernation or by a user. The member list of
+ * a surviving member may have missed a removal, so the status must list the volume's member as a
+ * voter too.
  */
 function keptForVoters({ cluster, observed }: StepInput, { kind, members }: Membership) {
   const isVoter = (name: string): boolean =>
@@ -193,8 +194,8 @@ function hasFormedBefore({ cluster, observed }: StepInput): boolean {
   if (workloads.some(({ bootstrap }) => bootstrap.initialClusterState === 'existing')) return true;
   // A restore forms a new cluster even if volumes of removed members remain.
   if (activeRestore(cluster) !== undefined) return false;
-  // Each founder starts with one log entry per founder, and only a leader commits more. A longer
-  // log therefore proves a leader, even if the operator never saw it.
+  // Each initial member starts with one log entry per initial member, and only a leader commits
+  // more. A longer log therefore proves a leader, even if the operator never saw it.
   const founders = workloads[0]?.bootstrap.initialCluster.length ?? Infinity;
   const hadLeader = reportsIn(observed).some(({ raftIndex }) => raftIndex > founders);
   if (hadLeader && !isInMemory(cluster) && bootstrapSource(cluster) === undefined) return true;

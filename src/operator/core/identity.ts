@@ -7,9 +7,10 @@ import type { MemberIdentity } from './state.ts';
 import type { StepInput } from './step.ts';
 
 /**
- * Returns a member's identity as its workload records it, or else as the status does. The identity
- * is derived from the name only for a new member, and for a member that 0.2.0 or earlier started.
- * Returns undefined for a member that the operator does not run, such as one added with etcdctl.
+ * Returns a member's identity as its workload (StatefulSet) records it, or else as the status does.
+ * The identity is derived from the name only for a new member, and for a member that 0.2.0 or
+ * earlier started. Returns undefined for a member that the operator does not run, such as one added
+ * with etcdctl.
  */
 export function identityOf(
   input: Pick<StepInput, 'cluster' | 'settings'> & {

@@ -34,7 +34,10 @@ export const reconcileLimits = Object.freeze({
    * A member that is down for a shorter time may only be restarting, or pulling its image again.
    */
   downMsMin: 30_000,
-  /** How long a phase of an operation may take, unless `progressDeadline` is longer. */
+  /**
+   * How long a phase of an operation, such as scaling or a restart, may take, unless
+   * `progressDeadline` is longer.
+   */
   phaseMsMax: 600_000,
   /**
    * How long a new member may take to join: enough for an autoscaler to add a node, and to pull an
@@ -56,16 +59,22 @@ export const reconcileLimits = Object.freeze({
   watchersMs: 5_000,
   /** The time that members get to finish a compaction. */
   compactionMs: 10_000,
-  /** The pause between attempts to reclaim space. A store that fills up sooner is too small. */
+  /**
+   * The pause between attempts to reclaim space. A store (database) that fills up sooner is too
+   * small.
+   */
   reclaimPauseMs: 60_000,
   /** The minimum interval between unscheduled defragmentations of one member. */
   defragPauseMs: 3_600_000,
-  /** The polling interval of a stable cluster; watches and streams wake the operator earlier. */
+  /**
+   * The polling interval of a stable cluster; watches and the members' reports wake the operator
+   * earlier.
+   */
   stableWaitMs: 15_000,
   /**
-   * The polling interval of a cluster in which nothing is pending is drawn from this range, to
-   * spread a fleet's passes. It bounds how late a changed Secret is noticed, and the manual states
-   * that bound.
+   * The polling interval of a cluster in which nothing is pending is drawn from this range, so that
+   * many clusters are not reconciled at once. It bounds how late a changed Secret is noticed, and
+   * the manual states that bound.
    */
   restMinMs: 80_000,
   restMaxMs: 100_000,
@@ -74,7 +83,7 @@ export const reconcileLimits = Object.freeze({
    * restart of the process that replays the source cluster's changes.
    */
   replicaLagMsMax: 30_000,
-  /** How long later passes reuse the passwords and users that a pass has read. */
+  /** How long later reconcile passes reuse the passwords and users that a pass has read. */
   freshMs: 10_000,
   /** The delay before the pass that reads a status just written. */
   recordWaitMs: 50,

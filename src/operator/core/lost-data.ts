@@ -32,8 +32,8 @@ export function hasNoUsableMember(input: PlanInput): boolean {
 }
 
 /**
- * Returns the cause and the remedies if all data is lost. Undefined while any member or volume may
- * have the data, and once a restore is requested.
+ * Returns the cause and the commands to suggest if all data is lost. Undefined while any member or
+ * volume may have the data, and once a restore is requested.
  */
 export function lossOfAllData(input: PlanInput): Cause | undefined {
   const isSalvageable = input.state.members.some((member) => logHoleOf(input, member));
@@ -46,7 +46,8 @@ function restoreAdvice(input: PlanInput): Cause | undefined {
   const id = formedClusterId(cluster);
   if (id === '' || hasQuorum(state) || requestedRestore(cluster) || spec.hibernate)
     return undefined;
-  // The old members of a takeover have volumes too, and the takeover feature says how to use them.
+  // While an existing etcd is being taken over, its members have volumes too. features/takeover
+  // says how to use them.
   if (isBeingTakenOver(state.takeover)) return undefined;
   const hasOtherVolumes =
     observed.keptVolumes.length > 0 ||
@@ -110,8 +111,8 @@ function isWithoutData(member: MemberState, nowMs: number): boolean {
 }
 
 /**
- * Returns what to suggest if no EtcdBackup can be restored. The destination may still have backups:
- * stored backups outlive their EtcdBackups, and some never had an EtcdBackup.
+ * Returns what to suggest if no EtcdBackup can be restored. The backup destination may still have
+ * backups: stored backups outlive their EtcdBackups, and some never had an EtcdBackup.
  */
 function withoutBackupObject(
   { cluster, settings: { advice } }: PlanInput,

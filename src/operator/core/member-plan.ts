@@ -7,8 +7,9 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
  * the cluster does not change the member's command line and restart it. An operator that crashed
  * while forming a cluster also continues with the very same list.
  *
- * The state is `new` only for founders, and only until the cluster has formed: a founder whose disk
- * is emptied later must not bootstrap another cluster under its old identity.
+ * The state is `new` only for the founders (the initial members), and only until the cluster has
+ * formed: a founder whose disk is emptied later must not bootstrap another cluster under its old
+ * identity.
  */
 export type MemberBootstrap = {
   readonly initialCluster: readonly { readonly name: string; readonly peerUrl: string }[];
@@ -16,7 +17,7 @@ export type MemberBootstrap = {
   readonly initialClusterToken: string;
 };
 
-/** A member's volume, independent of the platform. */
+/** A member's volume, in terms that fit both Kubernetes and `etcd-ts up`. */
 export type VolumePlan = {
   readonly memberName: string;
   /** The claim's name. */
@@ -58,7 +59,7 @@ export type MemberTemplate = {
   readonly tls?: MemberTls | undefined;
   /** False if the members must not replace a dead leader early by themselves. */
   readonly fastFailover?: false | undefined;
-  /** True if the platform assigns the user and group IDs, as OpenShift does. */
+  /** True if Kubernetes assigns the user and group IDs, as OpenShift does. */
   readonly assignedUserIds?: true | undefined;
   /** Each default applies unless the pod template has a request or a limit for that resource. */
   readonly defaultRequests?: DefaultRequests | undefined;

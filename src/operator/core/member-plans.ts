@@ -113,9 +113,9 @@ export function joiningIdentity(input: PlanInput, name: string): MemberIdentity 
 }
 
 /**
- * The initial cluster of a member that joins: all listed members. Without a list (a workload is
- * recreated while there is no quorum) the known members are used; the server then reads its own log
- * and only needs to find itself.
+ * The initial cluster of a member that joins: all listed members. Without a list (a workload
+ * (StatefulSet) is recreated while there is no quorum) the known members are used; the server then
+ * reads its own log and only needs to find itself.
  */
 export function joiningBootstrap(input: PlanInput, name: string): MemberBootstrap {
   const { members, list } = input.state;

@@ -30,9 +30,9 @@ export function lossOf(input: StepInput, member: MemberFacts): Problem | undefin
 
 /**
  * Returns the first reason why the member is unhealthy. A member is healthy if a quorum lists it,
- * its process runs the template that its workload asks for, it follows the leader of the newest
- * term, it has caught up, and (for a voter) its pod is ready. The operator disrupts a member only
- * while all others are healthy in this sense.
+ * its process runs the template that its workload (StatefulSet) asks for, it follows the leader of
+ * the newest term, it has caught up, and (for a voter) its pod is ready. The operator disrupts a
+ * member only while all others are healthy in this sense.
  */
 export function problemOf(
   { observed, nowMs }: StepInput,

@@ -1,5 +1,6 @@
 /**
- * Puts a member's verdict into words. The words are for people, and no decision depends on them.
+ * Puts a member's health problem into words. The words are for people, and no decision depends on
+ * them.
  */
 
 import { isoSeconds } from '../api/conditions.ts';

@@ -5,7 +5,8 @@ import { isInMemory, quorumOf } from './state.ts';
 import type { StepInput } from './step.ts';
 
 /**
- * Ignores the answers of a new in-memory cluster whose founders' pods are about to be replaced.
+ * Ignores the answers of a new in-memory cluster whose initial members' pods are about to be
+ * replaced.
  *
  * Kubelet reports late, so a pod that the operator has given up as stuck may still start and vote
  * before it is replaced. Such a cluster is not recorded, and the bootstrap starts over. That loses

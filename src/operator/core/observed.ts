@@ -67,13 +67,16 @@ export interface Observed extends ObservedPlacement {
   /** Each member's own report, including listed members without a workload. */
   readonly views: readonly MemberView[];
   readonly streams: readonly ObservedStream[];
-  /** undefined if the cluster neither uses nor wants TLS. */
+  /** The certificate Secrets; undefined if the cluster neither uses nor wants TLS. */
   readonly tls?: ObservedTls | undefined;
-  /** Absent if no users are declared or managed. */
+  /**
+   * The declared users and roles, and their state in etcd. Absent if no users are declared or
+   * managed.
+   */
   readonly access?: ObservedAccess | undefined;
   /** The members that a takeover has found in a foreign StatefulSet. */
   readonly oldMembers?: readonly ObservedOldMember[] | undefined;
-  /** Absent where backups are not managed. */
+  /** The cluster's EtcdBackups and schedules; absent where backups are not managed. */
   readonly backups?: ObservedBackups | undefined;
   /** True until the first list of the EtcdBackups has ended, or has been refused. */
   readonly isListingBackups?: boolean;
@@ -124,7 +127,10 @@ export type ObservedWorkload = {
   readonly ordinal: number;
   /** How the member is told to start on an empty disk (see MemberBootstrap). */
   readonly bootstrap: MemberBootstrap;
-  /** The template the workload asks for; the pod may still run an older one. */
+  /**
+   * The template (image, options and pod settings) the workload asks for; the pod may still run an
+   * older one.
+   */
   readonly templateHash: string;
   /** The image that the operator set; '' if unknown. */
   readonly image: string;
@@ -278,7 +284,9 @@ export type PublicReport = Pick<
 > & {
   /** The member's own list, from its peer port; undefined if that does not answer. */
   readonly members?: readonly ListedMember[] | undefined;
-  /** Absent for Go etcd. */
+  /**
+   * The IDs of the voters, from the member's metrics. Absent for Go etcd, which lacks that metric.
+   */
   readonly voterIds?: readonly bigint[] | undefined;
   /** A linearizable read went through. */
   readonly hasQuorum: boolean;
@@ -311,7 +319,7 @@ export type MemberReport = {
    * Undefined for a learner with a leader, which is not asked, and if neither port gives a list.
    */
   readonly memberList: MemberList | undefined;
-  /** How the store compares with a quorum's at one revision, during a CORRUPT alarm. */
+  /** How the store (database) compares with a quorum's at one revision, during a CORRUPT alarm. */
   readonly store?: 'as-the-others' | 'alone';
   /** Whether the report was built from public data (public-reports.ts); its cluster id is 0. */
   readonly isLoginRefused?: boolean;

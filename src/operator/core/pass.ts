@@ -162,8 +162,8 @@ function working(input: PlanInput, features: readonly Steps[]): Planned {
     ofSub('fail'),
   ];
   const outcome = precedence.find((one) => one !== undefined) ?? proceed;
-  // The operation acts before the other sub-reconcilers, while the answers that the gate has
-  // checked are still fresh.
+  // The operation acts before the other sub-reconcilers, while the members' answers that its quorum
+  // checks have used are still fresh.
   return {
     ...ruling,
     outcome,

@@ -265,7 +265,7 @@ export function isStuckTerminating({ endsByMs = Infinity }: ObservedPod, nowMs: 
   return nowMs > endsByMs;
 }
 
-/** Whether the founder of a restored cluster may have acknowledged writes. */
+/** Whether the first member of a restored cluster may have acknowledged writes. */
 export function mayHaveServed(pod: ObservedPod): boolean {
   const { restored, container, restoringSinceMs } = pod;
   return (

@@ -8,7 +8,8 @@
 const precedence = [
   // The step ends an outage, or no other step can work until it is done.
   'First',
-  // A new template may fix a failed member, and costs less than replacing the member.
+  // A new template (image, options and pod settings) may fix a failed member, and costs less than
+  // replacing the member.
   'Template',
   // Data is kept or adopted before anything could delete it, or start empty in its place.
   'Data',

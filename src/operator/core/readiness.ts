@@ -105,8 +105,8 @@ function needsPerson({ spec: { tls } }: EtcdCluster, { reason }: Cause): boolean
 }
 
 /**
- * Operations that only wait for a failed member. Other operations may still replace the member, or
- * roll it back.
+ * These kinds of operation (change to the members) only wait for a failed member. Other kinds may
+ * still replace the member, or roll it back.
  */
 const waiting = ['Repair', 'Bootstrap', 'Scale'];
 
@@ -159,9 +159,9 @@ function kstatusOf(
       { reason: 'ClusterReady', message: 'the cluster is serving and matches its spec' },
     ];
   if (haltReasonOf(cluster) === 'Paused') return [undefined, cause];
-  // No operation sets a deadline for a full store or a missing Secret, so the age of the condition
-  // decides. A member that `spec.fencedMembers` has stopped does not make the cluster Stalled,
-  // because it is meant to stay stopped.
+  // No operation sets a deadline for a full store (database) or a missing Secret, so the age of the
+  // condition decides. A member that `spec.fencedMembers` has stopped does not make the cluster
+  // Stalled, because it is meant to stay stopped.
   const isIdle = outcome.then === 'continue' && before?.reason === cause.reason;
   const isLate = nowMs - Date.parse(cause.lastTransitionTime) >= reconcileLimits.phaseMsMax;
   const isStalled =

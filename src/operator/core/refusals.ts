@@ -7,7 +7,7 @@ import { type Decision, fail, type PlanInput, type StepInput, type StepOutcome }
 
 /**
  * Turns an outcome into a failure if its actions are known to be refused. The writes are still
- * retried in every pass, in case the cause has gone.
+ * retried in every reconcile pass, in case the cause has gone.
  */
 export function withKnownRefusals(
   { cluster, observed, state }: PlanInput,

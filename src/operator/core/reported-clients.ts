@@ -3,7 +3,7 @@ import type { PlanInput } from './step.ts';
 
 export type ReportedClients = {
   readonly summaries: readonly ClientSummary[];
-  /** The members that have no open stream, or whose report lists no clients. */
+  /** The members that have no open Failover.Observe stream, or whose report lists no clients. */
   readonly unknown: readonly string[];
 };
 

@@ -98,7 +98,10 @@ export function reseedRemedy({ cluster, settings }: StepInput, discarded: string
   };
 }
 
-/** For a cluster that started empty: the earlier clusters with backups at the same destination. */
+/**
+ * For a cluster that started empty: the earlier clusters with backups at the same backup
+ * destination.
+ */
 export function predecessorCopies(found: ObservedBackups, clusterID: string): readonly Copy[] {
   return found.schedules.flatMap((schedule) => {
     const all = historiesAt(schedule.run.destination, found);

@@ -101,7 +101,8 @@ export function reschedulingBlocker(
   const { pod, volume, verdict } = member;
   const present = observed.nodes?.get(pod?.nodeName ?? '');
   if (verdict.votes === 'no' || pod === undefined || present === undefined) return undefined;
-  // The taint of a silent node is not for a person to remove, and that node has its own remedy.
+  // The taint of a silent node is not for a person to remove, and that node gets its own advice in
+  // the status.
   if (verdict.nodeProblem && verdict.votes !== 'yes') return undefined;
   const others = observed.pods.filter(({ memberName }) => memberName !== member.name);
   const suitsTemplate = (node: ObservedNode): boolean =>
@@ -115,8 +116,8 @@ export function reschedulingBlocker(
     !others.some((pod) => hasAntiAffinityConflict(input, pod, node));
   if (takesPod(present) || [...(observed.nodes?.values() ?? [])].some(takesPod)) return undefined;
   const nodeName = present.name;
-  // If the present pod tolerates a taint, the taint bars the next pod only because the template has
-  // changed.
+  // If the present pod tolerates a taint, the taint bars the next pod only because the template
+  // (image, options and pod settings) has changed.
   const keys = untoleratedTaints(input, present)
     .filter((taint) => !tolerates(pod.tolerations ?? [], taint))
     .map(({ key }) => key);

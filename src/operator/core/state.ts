@@ -26,12 +26,16 @@ export type MemberIdentity = MemberAddress & {
 };
 
 /**
- * The observations joined by member (list entry, process, report), with the verdicts that all steps
- * share. Every pass rebuilds this state from scratch.
+ * The observations joined by member (list entry, process, report), with a judgement of each
+ * member's health that all planning steps share. Every reconcile pass derives this state from
+ * scratch.
  */
 export type ClusterState = {
   readonly lifecycle: Lifecycle;
-  /** A takeover may go on in any part of the lifecycle. */
+  /**
+   * The phase of the takeover of an existing etcd StatefulSet, whose members are called old
+   * members. A takeover may go on in any part of the lifecycle.
+   */
   readonly takeover: TakeoverPhase;
   /**
    * Whether the cluster has ever had a quorum. The evidence is a leader, entries that a leader has
@@ -70,9 +74,9 @@ export type MemberState = MemberFacts & { readonly verdict: Verdict };
 /** What is observed of one member. */
 export type MemberFacts = {
   readonly name: string;
-  /** Its entry in a confirmed membership. */
+  /** The member's entry in a member list that a quorum has confirmed. */
   readonly listed: ListedMember | undefined;
-  /** Its entry in the membership, even if no quorum has confirmed that. */
+  /** The member's entry in the member list, even if no quorum has confirmed that list. */
   readonly entry: ListedMember | undefined;
   readonly workload: ObservedWorkload | undefined;
   readonly volume: ObservedVolume | undefined;
@@ -81,7 +85,7 @@ export type MemberFacts = {
   readonly report: MemberReport | undefined;
   /** Undefined for a member that the operator does not run, such as one added with etcdctl. */
   readonly identity: MemberIdentity | undefined;
-  /** Set for a foreign member that is being taken over. */
+  /** Set for a member of an etcd that is being taken over. */
   readonly old: ObservedOldMember | undefined;
   /** Whether a quorum no longer lists the member, so that its workload and volume are left over. */
   readonly isRemoved: boolean;
@@ -94,7 +98,10 @@ export type MemberFacts = {
   readonly fullVolumeBytes: number | undefined;
   /** Why it cannot serve, by its own diagnosis. */
   readonly outage: OutageCause | undefined;
-  /** What it has found damaged in its store, or why it cannot read its data. See damage.ts. */
+  /**
+   * What it has found damaged in its store (database), or why it cannot read its data. See
+   * damage.ts.
+   */
   readonly damage: string | undefined;
   readonly isLeader: boolean;
   readonly isLearner: boolean;

@@ -29,9 +29,9 @@ import type { PlanInput, Report, Reporter, StepOutcome } from './step.ts';
 import { warningStatus } from './warnings.ts';
 
 /**
- * Computes the whole status in every pass: the health of the members and the cluster, and then each
- * feature's report. Only records that cannot be observed, such as transition times and the cluster
- * id, are carried over.
+ * Computes the whole status in every reconcile pass: the health of the members and the cluster, and
+ * then each feature's report. Only records that cannot be observed, such as transition times and
+ * the cluster id, are carried over.
  */
 export function computeStatus(
   input: PlanInput,
@@ -75,7 +75,10 @@ export function computeStatus(
   return { status: status as EtcdClusterStatus, events, isUrgent };
 }
 
-/** Lists each remedy once, although several conditions may carry it. */
+/**
+ * Lists each remedy (a command suggested to the user) once, although several conditions may carry
+ * it.
+ */
 function listed({ metadata }: EtcdCluster, all: readonly Remedy[]): EtcdClusterStatus['remedies'] {
   if (all.length === 0) return undefined;
   const keyOf = ({ cause, member, action, command }: Remedy) =>

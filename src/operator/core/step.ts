@@ -12,7 +12,10 @@ import type { Observed } from './observed.ts';
 import type { Ordered } from './precedence.ts';
 import { type ClusterState, hasQuorum, isInMemory, isMoving, type Lifecycle } from './state.ts';
 
-/** What the core and the features agree on: inputs, steps, outcomes and reports. */
+/**
+ * The types that core/ and the features share. In each reconcile pass, the features' planning
+ * functions (steps) get the same input. Each returns an outcome: act, wait, fail or continue.
+ */
 
 /** What a pass sees. No clock, no environment: the same input gives the same outcome. */
 export interface StepInput {
@@ -32,7 +35,7 @@ export type ReconcileSettings = {
    * The operator's own image, as `repository:tag`. It also has the server, so members can run it.
    */
   readonly defaultImage: string;
-  /** True for `up`, whose members run this program whatever their image. */
+  /** True for `etcd-ts up`, whose members run this program whatever their image. */
   readonly ignoresImages?: true;
   /** False with `up --no-failover`, or with the operator's `--fast-failover=false`. */
   readonly fastFailover: boolean;
@@ -72,15 +75,15 @@ export type Advice = {
   patch(cluster: EtcdCluster, spec: object): string;
   /** Runs an etcdctl command as root, on `member` if that is given, and otherwise on any member. */
   etcdctl(cluster: EtcdCluster, words: string, member?: string): string;
-  /** Shows what fills the store. */
+  /** Shows what fills the store (database). */
   top(cluster: EtcdCluster): string;
   /** Shows the state and the events of Kubernetes objects, given as KIND or KIND/NAME. */
   describe(cluster: EtcdCluster, objects: string): string;
   /** Replaces the cluster's data with a backup's. `restoreSuggestions` chooses the flags. */
   restore(cluster: EtcdCluster, flags: readonly string[]): string;
   /**
-   * Records at the backups' storage location that some lines of backups (histories) are abandoned,
-   * so that a restore of the latest backup ignores them.
+   * Records at the backups' storage location that some histories are abandoned, so that a restore
+   * of the latest backup ignores them. A history is one unbroken sequence of revisions.
    */
   giveUp(cluster: EtcdCluster, flags: readonly string[]): string;
   /** Restores in place from `spec.bootstrap.restore`, with these fields added. */
@@ -125,7 +128,10 @@ export function act(reason: Reason, actions: readonly Action[]): Decision {
   return actions.length === 0 ? proceed : { then: 'act', reason, actions };
 }
 
-/** The operation waits for its own step, and stays active until its deadline. */
+/**
+ * Makes an operation (a change to the members) wait for work that it has begun itself. It stays the
+ * active operation until its deadline.
+ */
 export function waitFor(
   reason: Reason,
   message: string,
@@ -172,7 +178,9 @@ const needs = {
   noQuorum: ({ state }) => !hasQuorum(state) && state.clusterIdConflict === undefined,
   /** etcd accepts the operator's privileged calls. */
   login: ({ state }) => !state.isLoginRefused,
-  /** A takeover has old and new members in the cluster. */
+  /**
+   * An existing etcd is being taken over, and the cluster has both its members and the operator's.
+   */
   moving: ({ state }) => isMoving(state.takeover),
   takenOver: ({ state }) => state.takeover === 'Finished',
   disks: ({ cluster }) => !isInMemory(cluster),

@@ -53,16 +53,16 @@ export function snapshotOf({ status }: EtcdBackup): readonly [HistorySummary] {
 export function currentHistories(all: Report, clusterID: string): Report {
   const own = all.filter((one) => one.clusterID === clusterID);
   const current = own.filter(({ isGivenUp }) => !isGivenUp);
-  // A restore drill that backs up to the same destination makes an idle cluster look replaced. So
-  // if all histories are given up, the newest still counts.
+  // A test restore that backs up to the same destination makes an idle cluster look replaced. So if
+  // all histories are given up, the newest still counts.
   return current.length > 0 ? current : own.slice(0, 1);
 }
 
 /**
  * For a history that began empty, returns the histories of other clusters that it may have been
  * meant to continue. The history that was written last comes first, whether it is the original or a
- * restored copy. Histories of other sites come after those of this site, because a restore drill
- * may outlive production.
+ * restored copy. Histories of other sites come after those of this site, because a test restore
+ * elsewhere may have kept writing after the production cluster was lost.
  */
 export function predecessorsOf(all: Report, history: HistorySummary): Report {
   if (history.began !== 'founded') return [];

@@ -27,9 +27,9 @@ export function isUnsupportedImage(input: PlanInput, image: string): boolean {
 }
 
 /**
- * Describes the members that run an unsupported image. Only members with a workload count. The
- * operator knows no image for a member of which only the volume is left, or for a Go etcd member
- * that is being taken over.
+ * Describes the members that run an unsupported image. Only members with a workload (StatefulSet)
+ * count. The operator knows no image for a member of which only the volume is left, or for a Go
+ * etcd member that is being taken over.
  */
 const problemOf = oncePer((input: PlanInput): string | undefined => {
   const images = input.state.members.flatMap(({ workload, isRemoved }) =>

@@ -133,9 +133,9 @@ function hasFailedUpdate(
 }
 
 /**
- * Detects a hung member that no update is watching, because its workload was edited by hand or has
- * a template that the spec no longer has. On a template that is known to work, silence is no
- * evidence, because a member opens its port only once it has heard a leader.
+ * Detects a hung member that no update is watching, because its workload (StatefulSet) was edited
+ * by hand or has a template that the spec no longer has. On a template that is known to work,
+ * silence is no evidence, because a member opens its port only once it has heard a leader.
  */
 function isSilentTooLong(input: StepInput, member: MemberFacts, sinceMs: number): boolean {
   const { report, logEnd, workload, pod } = member;

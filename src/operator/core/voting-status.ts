@@ -76,9 +76,9 @@ export function voteOf(
   // A member whose data differs from a quorum's is useless for a recovery, but it still votes.
   if ((verdict.hasData === 'no' && report?.store !== 'alone') || tls.cutOff.includes(name))
     return 'no';
-  // Kubelet reports late, so an answer or an open stream outweighs the pod's status. A member that
-  // answers but has missed its deadline may lack only a quorum, which a restart in progress may
-  // bring back.
+  // Kubelet reports late, so an answer or an open Failover.Observe stream outweighs the pod's
+  // status. A member that answers but has missed its deadline may lack only a quorum, which a
+  // restart in progress may bring back.
   const isIdle =
     verdict.cause === 'Hang' && (report ?? member.logEnd) !== undefined
       ? !members.some((one) => isRestarting(one, nowMs))
@@ -148,7 +148,7 @@ export function isAlive({ votes, hasData }: Voter): boolean {
   return votes !== 'no' || hasData !== 'no';
 }
 
-/** Whether a different template may fix the member. */
+/** Whether a different template (image, options and pod settings) may fix the member. */
 export function mayNeedNewTemplate({ verdict, pod, old }: MemberState): boolean {
   const { state, cause } = verdict;
   if (old || state === 'Lost' || cause === undefined || cause === 'Network') return false;

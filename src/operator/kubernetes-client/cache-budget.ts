@@ -4,14 +4,17 @@ import { apiVersion, clusterKind } from '../api/etcd-cluster.ts';
 import { oncePer } from '../resources/memoize.ts';
 import { heapBytes } from './heap-bytes.ts';
 
-/** A cache, or a list in progress. On eviction it must drop all objects of the namespace. */
+/**
+ * A holder of cached objects: a cache, or a list call in progress. On eviction it must drop all
+ * objects of the namespace.
+ */
 export type EvictableCache = { readonly evict: (namespace: string) => void };
 
 type Account = { bytes: number; readonly held: Map<EvictableCache, number> };
 
 /**
- * The memory beside an object: its entries in the indexes and the work queue, and a cluster's
- * runner.
+ * The memory that a cached object causes besides its own: its entries in the indexes and the work
+ * queue and, for an EtcdCluster, the state of its reconciler.
  */
 const OVERHEAD_BYTES = { object: 1_024, cluster: 32 * 1_024 };
 
@@ -24,9 +27,9 @@ export const cachedBytes = oncePer((object: KubernetesObject): number => {
 });
 
 /**
- * Shares a part of the heap among the namespaces' cached objects. No namespace may hold more than
- * remains free, so a single namespace gets at most half. If that is exceeded, the largest kind of
- * the largest namespace is evicted, whichever namespace has grown.
+ * Divides a part of the heap among the namespaces' cached objects. No namespace may hold more than
+ * remains free, so a single namespace gets at most half. If that is exceeded, the largest namespace
+ * loses its largest kind of object from the cache, even if another namespace has grown.
  */
 export class CacheBudget {
   readonly #bytesMax: number;

@@ -1,6 +1,8 @@
 /**
- * The only client by which a pass writes outside its namespace. It reads one ConfigMap there, and
- * touches only Secrets that it has made for the same EtcdUser. It never returns what it has read.
+ * The only client by which a reconcile pass writes outside its namespace. It copies an EtcdUser's
+ * connection Secret into other namespaces. There it reads only the ConfigMap by which the namespace
+ * consents, and touches only Secrets that it has made for the same EtcdUser. It never returns what
+ * it has read.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { KubernetesObject, V1ConfigMap, V1Secret } from '@kubernetes/client-node';

@@ -14,7 +14,7 @@ export interface EventClient {
 
 type Series = { readonly name: string; count: number; firstMs: number; writtenMs: number };
 
-/** The API server's limit of a note. */
+/** The API server's limit for an event's `note`. */
 const NOTE_BYTES_MAX = 1_024;
 /** Equal events within this time are one series; Kubernetes drops events after an hour. */
 const SERIES_MS = 600_000;

@@ -1,4 +1,4 @@
-/** What V8 needs for each part of parsed JSON, roughly. */
+/** Roughly how many bytes V8 needs for each part of parsed JSON. */
 const BYTES = { slot: 8, scalar: 16, container: 56, key: 120 };
 /**
  * Small objects with the same keys share one layout, so the keys are counted only for the first.

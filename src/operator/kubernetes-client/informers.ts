@@ -13,7 +13,7 @@ export type CachesOptions = {
   readonly client: ListWatchClient;
   readonly clock: Clock;
   readonly log: Log;
-  /** Empty: all namespaces. */
+  /** The namespaces to watch. An empty list means all namespaces. */
   readonly namespaces: readonly string[];
   readonly budget?: CacheBudget | undefined;
   /** Called when a namespace is evicted from the cache, and when it is cached again. */
@@ -29,7 +29,7 @@ type InformerOptions = CachesOptions & {
 
 /** The back-off after an error; it doubles up to `longest`. */
 const RETRY_MS = { first: 200, longest: 10_000 };
-/** A source that has run this long resets its back-off. */
+/** The back-off is reset once the list and watch of a namespace have run for this long. */
 const STEADY_MS = 10_000;
 /** The retry interval after a refusal, since permissions change and namespaces come back. */
 const REFUSED_RETRY_MS = 30_000;
@@ -61,7 +61,7 @@ type Source = {
   readonly namespace: string;
   isSynced: boolean;
   isRefused: boolean;
-  /** Undefined if a list is needed. */
+  /** Where the next watch begins; undefined if a list is needed first. */
   position?: Position | undefined;
 };
 
@@ -108,7 +108,10 @@ export class Informer<T extends KubernetesObject> {
     });
   }
 
-  /** Whether every source has been listed once, or is forbidden and dispensable. */
+  /**
+   * Whether every source has been listed once, or is forbidden and may be skipped. A source is one
+   * watched namespace, or all namespaces together.
+   */
   get isSynced(): boolean {
     return this.#sources.every((source) => source.isSynced || this.#isDispensable(source));
   }
@@ -117,7 +120,7 @@ export class Informer<T extends KubernetesObject> {
     return this.#sources.every(({ isSynced }) => isSynced);
   }
 
-  /** At least one namespace is known. */
+  /** Whether at least one source has been listed. */
   get hasSource(): boolean {
     return this.#sources.some(({ isSynced }) => isSynced);
   }

@@ -38,7 +38,7 @@ export class OwnerRefusedError extends KubernetesError {}
 class ResponseTooLarge extends Error {}
 class NoAnswer extends Error {}
 
-/** The timeout for one Secret. It is short because every pass reads them. */
+/** The timeout for reading one Secret. It is short because every reconcile pass reads Secrets. */
 export const SECRET_READ_MS = 5_000;
 
 /** A refusal that ends by itself, and so is reported neither in an event nor in the status. */
@@ -103,13 +103,13 @@ const usualTimes: KubernetesTimes = { callMs: 30_000, watchSilenceMs: 120_000, w
 const WATCH_OVERTIME_MS = 60_000;
 /** These bound the memory and the stall that one page of a list causes. */
 const PAGE_MAX = { objects: 100, bytes: 2 * 1024 * 1024 };
-/** As in client-go. */
+/** The most retries of a read that the server answers with `Retry-After`, as in client-go. */
 const RETRIES_MAX = 10;
 
 /**
- * The API verbs that the operator needs, over plain JSON so that objects stay as received, except
- * for a huge spec. The client library supplies address, trust and credentials (kubeconfig, plugins,
- * service account).
+ * The API verbs that the operator needs, over plain JSON so that objects stay as received. Only a
+ * huge spec is dropped (api/oversize.ts). The client library supplies address, trust and
+ * credentials (kubeconfig, plugins, service account).
  */
 export class KubernetesClient {
   readonly #kubeConfig: ApiRoute;
@@ -130,7 +130,7 @@ export class KubernetesClient {
     this.#times = times;
   }
 
-  /** undefined when there is no such object. */
+  /** Returns the object, or undefined if it does not exist. */
   async get<T extends KubernetesObject>(
     resource: Resource,
     name: ObjectName,

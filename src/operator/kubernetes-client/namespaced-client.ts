@@ -8,7 +8,10 @@ export type ObjectClient = ApiVerbs<
   'get' | 'list' | 'create' | 'apply' | 'mergePatch' | 'jsonPatch' | 'delete'
 >;
 
-/** The client that a pass gets. The operator's own client does not fit this type. */
+/**
+ * The client that a reconcile pass gets, which is confined to one namespace. The operator's
+ * unconfined client does not fit this type.
+ */
 export type NamespacedClient = ObjectClient & { readonly namespace: string };
 
 /**
@@ -19,8 +22,8 @@ export type NamespacedClient = ObjectClient & { readonly namespace: string };
 const clusterWideReads: readonly Resource[] = [resources.volume];
 
 /**
- * The most heap for one list in a pass. The longest list is a takeover's, of all claims in the
- * namespace.
+ * The most heap for one list in a pass. The longest list is that of all claims in the namespace,
+ * during the takeover of an existing etcd.
  */
 const LIST_MIB_MAX = 8;
 

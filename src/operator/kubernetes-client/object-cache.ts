@@ -5,7 +5,7 @@ import { CacheBudget, cachedBytes } from './cache-budget.ts';
 /** What happened to one object; `before` is undefined for a new object. */
 export type ObjectChange<T> = {
   readonly before: T | undefined;
-  /** undefined: it is gone, or a selector does not match it any more. */
+  /** Undefined if the object is gone, or no longer matches the selector. */
   readonly after: T | undefined;
 };
 
@@ -27,7 +27,7 @@ type Departed = { readonly version: bigint | undefined; readonly learnedAt: numb
  * revision. Only updates that arrived while the list was in flight are compared by version.
  *
  * A namespace that exceeds the budget is evicted until a list has room for it. Reading it throws
- * meanwhile, so that a running pass cannot mistake its objects for deleted.
+ * meanwhile, so that a running reconcile pass cannot mistake its objects for deleted.
  */
 export class ObjectCache<T extends KubernetesObject> {
   readonly #objects = new Map<string, Known<T>>();
@@ -52,7 +52,7 @@ export class ObjectCache<T extends KubernetesObject> {
     this.#onEviction = onEviction;
   }
 
-  /** '' asks about any namespace. */
+  /** Whether the namespace is evicted. With '', whether any namespace is. */
   isEvicted(namespace: string): boolean {
     return namespace === '' ? this.#evicted.size > 0 : this.#evicted.has(namespace);
   }
@@ -99,8 +99,8 @@ export class ObjectCache<T extends KubernetesObject> {
   }
 
   /**
-   * The cached copy if the object is unchanged, so that a list does not hold the fleet twice.
-   * Otherwise the object without its managedFields, which are large and unused.
+   * The cached copy if the object is unchanged, so that a list does not keep every object in memory
+   * twice. Otherwise the object without its managedFields, which are large and unused.
    */
   lean(object: T): T {
     const known = this.#objects.get(nameOf(object).join('/'))?.object;

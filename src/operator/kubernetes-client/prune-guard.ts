@@ -19,8 +19,9 @@ type Parts = {
 };
 
 /**
- * Adds Argo CD's options to one cluster's existing objects of a kind, such as those that an earlier
- * release made. A failure is an event, and does not stop the pass.
+ * Adds the annotations that keep Argo CD from pruning an object (resources/prune-protection.ts) to
+ * one cluster's existing objects of a kind, such as those that an earlier release made. A failure
+ * is reported in an event, and does not stop the reconcile pass.
  */
 export class PruneGuard {
   readonly #resource: Resource;

@@ -31,7 +31,7 @@ import {
 import { claimName, containerName, maybeOrdinal } from '../resources/names.ts';
 import { parseTlsText } from '../resources/tls-flags.ts';
 
-/** Converts Kubernetes objects into the neutral types of observed.ts. */
+/** Converts Kubernetes objects into the types of core/observed.ts, which also fit `etcd-ts up`. */
 
 export function readWorkload(statefulSet: V1StatefulSet): ObservedWorkload {
   const { metadata } = statefulSet;
@@ -133,7 +133,7 @@ function marksOf({ metadata }: V1PersistentVolumeClaim) {
 
 /**
  * The classes that a claim waits for, if it has never had a volume. A claim that has a data source
- * or was adopted may be about to get data, so it never counts.
+ * or was adopted may be about to get data, so it is never reported as waiting.
  */
 function awaitedOf({ metadata, spec, status }: V1PersistentVolumeClaim) {
   const { [annotationKeys.origin]: origin, [annotationKeys.defaultClass]: isDefault } =

@@ -115,7 +115,10 @@ export function microTime(ms: number): string {
   return new Date(ms).toISOString().replace('Z', '000Z');
 }
 
-/** A node is 20 kB, most of it images and annotations. */
+/**
+ * Keeps only the fields of a Node that the operator reads. A whole Node takes 20 kB, most of it
+ * images and annotations.
+ */
 function trimNode({ metadata, spec, status }: V1Node): KubernetesObject {
   const { name, uid, resourceVersion, labels, creationTimestamp } = metadata ?? {};
   const conditions = status?.conditions

@@ -3,7 +3,7 @@ import { inPass } from '../pass-log.ts';
 import { namespaceOf } from './resources.ts';
 
 export type WorkQueueOptions = {
-  /** Keys worked on at the same time. */
+  /** The most keys that are worked on at the same time. */
   readonly workersMax: number;
   /**
    * The most workers for one namespace, so that a namespace that hangs does not block the others.
@@ -19,8 +19,8 @@ type Work = (key: string) => Promise<number | undefined>;
 const RETRY_MS = { first: 250, longest: 30_000 };
 
 /**
- * Objects that contradict each other can make every pass undo the previous pass, and so queue the
- * next. After this many reruns in a row, the key pauses.
+ * Objects that contradict each other can make every reconcile pass undo the previous pass, and so
+ * queue the next. After this many reruns in a row, the key pauses.
  */
 const SPINNING = { reruns: 32, pauseMs: 100 };
 

@@ -1,3 +1,8 @@
+/**
+ * Blockers: the reasons why the operator cannot reconcile a cluster at all, as they appear in its
+ * status.
+ */
+
 import { withRemedies } from '../api/conditions.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { Blocker } from '../core/status.ts';
@@ -25,7 +30,10 @@ export function listForbidden(namespace: string, kinds: readonly string[]): Bloc
   );
 }
 
-/** The blocker if the namespace's objects of some kinds exceed its share of the caches. */
+/**
+ * The blocker if the namespace's objects of some kinds need more memory than the operator's caches
+ * allow one namespace.
+ */
 export function namespaceTooLarge(namespace: string, kinds: readonly Resource[]): Blocker {
   const plurals = kinds.map(({ plural }) => plural);
   const message =
@@ -41,7 +49,10 @@ export function namespaceTooLarge(namespace: string, kinds: readonly Resource[])
   );
 }
 
-/** Returns undefined if no object with the cluster's label is too large to read. */
+/**
+ * The blocker if objects with the cluster's label are too large to read; undefined if there are
+ * none.
+ */
 export function objectsTooLarge(causes: readonly string[]): Blocker | undefined {
   if (causes.length === 0) return undefined;
   const message =
@@ -58,7 +69,7 @@ export function invalidManifest(problems: readonly string[]): Blocker {
 
 /**
  * Leftovers of an earlier cluster of the same name block this cluster, unless it has already formed
- * or has a workload.
+ * or has a workload (StatefulSet).
  */
 export function blockedByLeftovers(
   cluster: EtcdCluster,

@@ -43,7 +43,7 @@ export type ClusterCachesOptions = CachesOptions & {
 
 /**
  * Caches the EtcdClusters and all objects that carry their label. The caches also record the
- * operator's own writes, so a pass never sees a state older than its last action.
+ * operator's own writes, so a reconcile pass never sees a state older than its last action.
  */
 export class ClusterCaches implements WriteCache {
   readonly #onChange: (key: string) => void;
@@ -128,7 +128,7 @@ export class ClusterCaches implements WriteCache {
   /** The EtcdCluster as the API server has it. */
   cluster(key: string): KubernetesObject | undefined {
     // A reference to `main/x` must not find the cluster `main`, or that cluster would get a second
-    // runner under the other key.
+    // reconciler under the other key.
     const [namespace = '', ...name] = key.split('/');
     return this.#of(resources.etcdCluster).cache.get(namespace, name.join('/'));
   }

@@ -42,7 +42,10 @@ export type ControllerOptions = Pick<RunnerOptions, 'connect'> & {
   readonly copiesMax?: number;
   /** The heap for all caches; by default half of it. */
   readonly cacheBytesMax?: number | undefined;
-  /** Whether the controller only watches the members, because another pod has the lease. */
+  /**
+   * Whether the controller only watches the members, because another operator pod has the lease.
+   * Such a pod is called passive, and the lease holder is the acting pod.
+   */
   readonly isPassive?: boolean;
 };
 
@@ -52,7 +55,10 @@ export type ControllerOptions = Pick<RunnerOptions, 'connect'> & {
  */
 const WORKERS = { workersMax: 32, perNamespaceMax: 8 };
 
-/** Watches the EtcdClusters, and gives each a runner that does one pass at a time. */
+/**
+ * Watches the EtcdClusters, and gives each a runner (runner/runner.ts) that does one reconcile pass
+ * at a time.
+ */
 export class Controller {
   readonly #options: ControllerOptions;
   readonly #caches: ClusterCaches;
@@ -132,7 +138,8 @@ export class Controller {
       const connections = hasUnreachableMembers(cluster)
         ? this.#runners.get(key)?.connections
         : undefined;
-      // Members report only changes, so an open stream does not show that they can be reached.
+      // Members report only changes, so an open Failover.Observe stream does not show that they can
+      // be reached.
       connections?.pingAll();
       return { cluster, streams: connections?.streams() ?? [] };
     });

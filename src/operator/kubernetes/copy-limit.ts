@@ -6,14 +6,15 @@ import { copyWaitReason } from '../core/operations/phases.ts';
 import { namespaceOf } from '../kubernetes-client/resources.ts';
 
 /**
- * A member that cannot be added or started copies nothing, so it frees its slot after this time.
+ * A cluster holds one of a limited number of slots while it adds a member. A member that cannot be
+ * added or started copies no data, so its slot is freed after this time.
  */
 const STUCK_MS = 120_000;
 /** The part of the slots that one namespace may hold. */
 const NAMESPACE_SHARE = 3 / 4;
 
 /**
- * Limits how many clusters add a member at once. Each new member copies a whole store over the
+ * Limits how many clusters add a member at once. Each new member copies the whole database over the
  * network, and after the loss of a zone every cluster needs a new member. The statuses say which
  * clusters copy and which wait, so a restarted operator continues with the same count.
  */
@@ -39,7 +40,7 @@ export class CopyLimit {
     return !this.#hasSlot(this.#slotsHeld(), key) && !this.#copying.has(key);
   }
 
-  /** Gives the cluster a slot, unless another pass has taken the last slot meanwhile. */
+  /** Gives the cluster a slot, unless another reconcile pass has taken the last slot meanwhile. */
   take(key: string): boolean {
     if (this.holdsBack(key)) return false;
     if (!this.#copying.has(key)) this.#copying.set(key, this.#clock.wallMs() + STUCK_MS);

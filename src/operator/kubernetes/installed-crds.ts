@@ -25,7 +25,7 @@ export class InstalledCrds {
     this.#log = log;
   }
 
-  /** Undefined if the CRDs are current, or not known. */
+  /** The warning about outdated CRDs; undefined if the CRDs are current, or not known. */
   get warning(): string | undefined {
     return this.#warning;
   }

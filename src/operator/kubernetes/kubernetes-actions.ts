@@ -57,7 +57,7 @@ export interface WriteCache {
 export type ObjectAction = Exclude<PlatformAction, TrialAction | SaveBackup | FollowerAction>;
 
 /**
- * No stored object has this version, because a store's first write gets revision 2. The API server
+ * No stored object has this version, because etcd's first write gets revision 2. The API server
  * compares versions only if the object exists, so an apply with this version can only create. A
  * POST would give the fields another manager, and later applies could not remove them.
  */
@@ -215,7 +215,7 @@ export class KubernetesActions {
           ownerReferences: null,
         });
       case 'take-volume-back':
-        // applyRetention then sets the owner.
+        // This sets no owner reference. `applyRetention` does so in a later reconcile pass.
         return await patch({ labels: { [labelKeys.retained]: null, [labelKeys.replaced]: null } });
       case 'delete-volume':
         // An in-memory volume has no claim, and ends with its pod.
@@ -294,10 +294,11 @@ export class KubernetesActions {
   }
 
   /**
-   * Switches a founder from bootstrapping to joining, in two idempotent writes. The first changes
-   * the template for future pods, with a strategy that leaves the current pod running. The second
-   * changes the annotation that the current pod reads when its container restarts. Pods of the
-   * first release lack that annotation, and change only when they are recreated.
+   * Switches a founder (an initial member) from bootstrapping to joining, in two idempotent writes.
+   * The first changes the template for future pods, with a strategy that leaves the current pod
+   * running. The second changes the annotation that the current pod reads when its container
+   * restarts. Pods of the first release lack that annotation, and change only when they are
+   * recreated.
    */
   async #settleMember(name: ObjectName, uid: string): Promise<void> {
     const known = this.#cache.known(resources.statefulSet, name) as V1StatefulSet | undefined;

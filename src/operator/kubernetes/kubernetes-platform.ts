@@ -41,7 +41,10 @@ import { memberTargets, observeObjects } from './observe-kubernetes.ts';
 import { OtherWriters, secondOperator } from './other-writers.ts';
 import { isWorthWriting, type StoredStatus, writeStatus } from './status-writer.ts';
 
-/** Each cluster has its own KubernetesPlatform. The clusters of one namespace share these parts. */
+/**
+ * Each cluster has its own KubernetesPlatform, through which its reconcile passes read and write
+ * Kubernetes objects. The clusters of one namespace share these parts.
+ */
 export type KubernetesParts = {
   readonly client: NamespacedClient;
   readonly copyClient?: CopyClient;
@@ -198,8 +201,8 @@ export class KubernetesPlatform implements Platform {
   }
 
   /**
-   * This is an event and not a warning in the status, which the two operators would keep
-   * overwriting.
+   * Warns if another operator installation writes this cluster's status. The warning is an event
+   * and not part of the status, which the two operators would keep overwriting.
    */
   async #warnOfOtherWriters(cluster: EtcdCluster, nowMs: number): Promise<void> {
     const { caches, log } = this.#parts;

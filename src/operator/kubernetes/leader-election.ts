@@ -35,7 +35,10 @@ export type LeaderElectionOptions = {
   /** The holder gives up when it could not renew for this long; less than `leaseMs`. */
   readonly renewDeadlineMs: number;
   readonly retryMs: number;
-  /** Whether this pod, while it is passive, asks the holder for the lease. */
+  /**
+   * Whether this pod asks the holder to hand the lease over. It is called while this pod is
+   * passive, which means without the lease.
+   */
   readonly asksForLease?: (() => boolean) | undefined;
 };
 

@@ -25,7 +25,9 @@ import { containerName, maybeOrdinal, podName, ports } from '../resources/names.
 import { parseTlsText } from '../resources/tls-flags.ts';
 
 export type ClusterObjects = LabelledObjects & {
-  /** undefined if nodes may not be read; no node then counts as gone. */
+  /**
+   * All Nodes by name. Undefined if the operator may not read them; no node then counts as gone.
+   */
   readonly nodes: Observed['nodes'];
 };
 
@@ -119,8 +121,9 @@ function titleOf({ kind, metadata }: KubernetesObject): string {
 }
 
 /**
- * Returns the stream target of each member that has a workload. A member keeps its last target
- * until its next pod has an address, because the broken stream is the evidence for a failover.
+ * Returns the pod and address at which to open each member's Failover.Observe stream. A member
+ * keeps its last target until its next pod has an address, because the broken stream is the
+ * evidence that a leader has died.
  */
 export function memberTargets(
   cluster: EtcdCluster,
@@ -134,7 +137,7 @@ export function memberTargets(
     if (last !== undefined) targets.set(memberName, { ...last, isRunning: false });
   }
   const pods = found.pods.filter((pod) => isMember(cluster, pod));
-  // Sort terminating pods first, so that their successors win.
+  // Sort terminating pods first, so that the pods that replace them win.
   pods.sort((a, b) => Number(isLeaving(b)) - Number(isLeaving(a)));
   for (const pod of pods) {
     const memberName = pod.metadata?.labels?.[labelKeys.member] ?? '';
@@ -169,7 +172,10 @@ function isMember(cluster: EtcdCluster, object: KubernetesObject): boolean {
   return belongsTo(cluster, object) && object.metadata?.labels?.[labelKeys.member] !== undefined;
 }
 
-/** A replaced claim blocks nothing, because its successor has another name. */
+/**
+ * Whether a restore has replaced the claim's data. Such a claim blocks nothing, because the new
+ * claim has another name.
+ */
 function isReplaced({ metadata }: KubernetesObject): boolean {
   return metadata?.labels?.[labelKeys.replaced] !== undefined;
 }

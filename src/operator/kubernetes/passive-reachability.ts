@@ -1,16 +1,22 @@
 /**
- * Decides whether a passive pod asks for the lease, because the acting pod cannot reach the
- * members.
+ * Decides whether a passive operator pod (one without the Lease) asks for the Lease, because the
+ * acting pod, which holds it, cannot reach the members.
  */
 
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { ObservedStream } from '../core/observed/failover.ts';
 
-/** The status is the acting pod's view of a cluster, and the streams are the passive pod's. */
+/**
+ * The status is the acting pod's view of a cluster, and the members' Failover.Observe streams are
+ * the passive pod's view.
+ */
 export type Views = { readonly cluster: EtcdCluster; readonly streams: readonly ObservedStream[] };
 
-/** Longer than an election, or than a new connection takes. */
+/**
+ * How long the acting pod must have missed the members: longer than an election or a new connection
+ * takes.
+ */
 const unseenMsMin = 20_000;
 const silenceMsMax = 5_000;
 

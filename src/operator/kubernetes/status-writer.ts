@@ -12,14 +12,15 @@ export type StatusClient = ApiVerbs<'mergePatch'>;
 /** The minimum interval between status writes that only update revisions and sizes. */
 export const STATS_INTERVAL_MS = 10_000;
 /**
- * The same interval for a replica, which gets passes all the time and whose figures keep changing.
+ * The same interval for a replica cluster, which is reconciled all the time and whose lag figures
+ * keep changing.
  */
 const REPLICA_INTERVAL_MS = 60_000;
 
 /**
  * Whether to write the status: immediately for a meaningful change, occasionally if only figures
- * changed. Otherwise a busy cluster would write in every pass and wake every watcher. Log indexes
- * alone never cause a write, because the operator's own reads of users advance them.
+ * changed. Otherwise a busy cluster would write in every reconcile pass and wake every watcher. Log
+ * indexes alone never cause a write, because the operator's own reads of users advance them.
  */
 export function isWorthWriting(
   stored: EtcdClusterStatus | undefined,

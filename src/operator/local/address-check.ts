@@ -19,7 +19,8 @@ export async function addressConflict(
   places: readonly MemberUrls[],
 ): Promise<string | undefined> {
   for (const place of places) {
-    // The member's process from an earlier run will release its ports first.
+    // A process that an earlier `etcd-ts up` has left for this member is no conflict, because it is
+    // stopped before the member starts.
     const leftover = maybeRunningProcess(recordFileOf(dir, place.name));
     for (const url of new Set([place.clientUrl, place.peerUrl, probesOf(place)])) {
       const conflict = await portConflict(place.name, url, leftover);

@@ -9,7 +9,7 @@ import type { LostQuorum } from '../features/recovery/lost-quorum.ts';
 
 /**
  * Lists the shell steps that recover the cluster; `command` starts the survivor manually. The other
- * members' data is dealt with first, or the next run would restart the old cluster.
+ * members' data is dealt with first, or the next `etcd-ts up` would restart the old cluster.
  */
 export function quorumAdvice(quorum: LostQuorum, dir: string, command: readonly string[]): string {
   const { lost, best, others, voterCount, logEnd } = quorum;
@@ -30,7 +30,10 @@ export function quorumAdvice(quorum: LostQuorum, dir: string, command: readonly 
   ].join('\n');
 }
 
-/** Lists the result of a restore, the warnings and the steps of a salvage, for `etcd-ts up`. */
+/**
+ * Lists the result of a restore, the warnings and the steps to salvage a damaged database, for
+ * `etcd-ts up`.
+ */
 export function statusNotices({
   restored,
   warnings,
@@ -85,7 +88,10 @@ export function conditionNotices({
   });
 }
 
-/** Without kubectl, a user edits the manifest in `file` and the folders in `dir`. */
+/**
+ * The advice for `etcd-ts up`. It has no kubectl, so a user edits the manifest in `file` and the
+ * folders in `dir`.
+ */
 export function localAdvice(file: string, dir: string): Advice {
   const manifest = file === '-' ? 'the manifest' : file;
   return {

@@ -6,7 +6,7 @@ import { lastOutput } from './last-output.ts';
 import type { StartupResult } from './startup-check.ts';
 import { downCommand, type UpOptions, upArguments } from './up-arguments.ts';
 
-/** Receives the output of a background run. */
+/** Receives the output of `etcd-ts up -d`. */
 const OUTPUT_FILE = 'output.log';
 
 /**

@@ -18,7 +18,7 @@ export type ClientAccess = {
   readonly command: string;
 };
 
-/** Returns undefined if clients need neither TLS nor a login. */
+/** Returns what a client needs to connect; undefined if clients need neither TLS nor a login. */
 export function clientAccess(
   cluster: EtcdCluster,
   plans: readonly MemberPlan[],

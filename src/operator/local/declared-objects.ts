@@ -6,8 +6,8 @@ import { readRecord, replaceFile } from './folder-files.ts';
 
 /**
  * Holds a manifest's EtcdRoles and EtcdUsers in place of an API server. A file, without passwords,
- * persists them between runs. An object removed from the manifest stays in deletion until it has
- * been removed from etcd.
+ * persists them between runs of `etcd-ts up`. An object removed from the manifest stays in deletion
+ * until it has been removed from etcd.
  */
 export class DeclaredObjects {
   readonly #file: string;
@@ -90,7 +90,10 @@ export class DeclaredObjects {
   }
 }
 
-/** Returns undefined while work is in progress, since events report those steps. */
+/**
+ * One line on the object's state. Undefined while work is in progress, since events report those
+ * steps.
+ */
 function verdictOf({ kind, metadata, status }: Declared): string | undefined {
   const [ready] = status?.conditions ?? [];
   if (ready === undefined || ready.status === 'Unknown' || ready.reason === 'Changing') {

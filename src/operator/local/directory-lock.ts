@@ -7,9 +7,9 @@ import { downCommand } from './up-arguments.ts';
 const ownerFile = 'up.pid';
 
 /**
- * Locks the directory, or returns why it cannot: two runs would start every member twice. An
- * exclusive transaction on an empty SQLite database holds a kernel lock, which is released however
- * its owner ends. The process id stored beside it is only informational.
+ * Locks the directory, or returns why it cannot: two `etcd-ts up` processes would start every
+ * member twice. An exclusive transaction on an empty SQLite database holds a kernel lock, which is
+ * released however its owner ends. The process id stored beside it is only informational.
  */
 export function acquireDirectory(dir: string): { release(): void } | string {
   const lock = maybeLock(dir);

@@ -14,7 +14,10 @@ export interface Display {
 
 const SEE_BELOW = 'see below';
 const HEADINGS = ['MEMBER', 'ROLE', 'PID', 'REVISION', 'TERM'];
-/** A narrow terminal keeps this many columns and the health. It drops the others from the right. */
+/**
+ * In a narrow terminal, the table keeps this many columns and the health column. The other columns
+ * are dropped, starting from the right.
+ */
 const COLUMNS_MIN = 2;
 
 /**

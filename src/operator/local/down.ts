@@ -19,11 +19,14 @@ The data stays.
 `;
 
 /**
- * Members have 8 s to hand over and end before they are killed: followers first, then the leader.
+ * How long `etcd-ts up` may take to stop. It gives the members 8 s to hand over and exit before it
+ * kills them, first for the followers and then for the leader.
  */
 const STOP_MS_MAX = 60_000;
 const POLL_MS = 50;
-/** The longest wait between a run taking the lock and writing its first status. */
+/**
+ * The longest time between `etcd-ts up` taking the directory's lock and writing its first status.
+ */
 const START_MS_MAX = 5_000;
 
 /** `etcd-ts down`. Returns the exit code. */
@@ -68,7 +71,7 @@ async function stopRun(dir: string): Promise<Outcome> {
     }
     const run: Run | undefined = maybeRecorded(join(dir, 'status.json'));
     if (run !== undefined && isRunning(run) === true) return await stopUp(dir, run);
-    // A run that has just taken the lock is about to write its status.
+    // An `etcd-ts up` that has just taken the lock is about to write its status.
     if (systemClock.monotonicMs() > untilMs) break;
     await systemClock.after(POLL_MS);
   }

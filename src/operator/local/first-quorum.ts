@@ -6,7 +6,7 @@ const START_MS_MAX = 60_000;
 
 /**
  * Hides the brief lack of a leader at startup. The cluster is shown as starting until it has had a
- * quorum in this run, a member has exited, or the time is up.
+ * quorum since `etcd-ts up` began, a member has exited, or the time is up.
  */
 export class FirstQuorum {
   readonly #startedMs: number;

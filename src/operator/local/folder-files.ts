@@ -23,7 +23,10 @@ export class StateDamagedError extends Error {
   override readonly name = 'StateDamagedError';
 }
 
-/** Returns undefined if the file is missing. Throws if it is invalid: guessing could lose data. */
+/**
+ * Reads a JSON file, or returns undefined if it is missing. Throws if the file is invalid, because
+ * guessing could lose data.
+ */
 export function readRecord<T>(
   file: string,
   what: string,

@@ -6,7 +6,10 @@ import type { MemberPlan } from '../core/member-plan.ts';
 import { readRestored } from '../core/observed/restore.ts';
 import { fetchOf, restoreFlags, sourceArguments } from '../resources/founder-restore.ts';
 
-/** The `etcd-ts` arguments that restore a founder's data; undefined if it starts empty. */
+/**
+ * The `etcd-ts` arguments that restore the data of a new cluster's first member; undefined if that
+ * member starts empty.
+ */
 export function restoreArguments(
   plan: MemberPlan,
   dataDir: string,
@@ -31,7 +34,7 @@ export function fetchArguments(source: RestoreSource): readonly string[] {
   return [...fetch.command, ...fetch.args];
 }
 
-/** undefined until the restore has succeeded. */
+/** Reads the result of a restore; undefined until the restore has succeeded. */
 export function restoredIn(file: string): RestoredStatus | undefined {
   const text = existsSync(file) ? readFileSync(file, 'utf8') : undefined;
   return text === undefined || maybeParseRefusal(text) ? undefined : readRestored(text);

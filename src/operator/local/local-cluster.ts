@@ -61,7 +61,7 @@ export type LocalClusterOptions = {
   /** False for `--no-failover`. */
   readonly fastFailover?: boolean;
   readonly clock: Clock;
-  /** Called on any change that could affect a failover or the next pass. */
+  /** Called on any change that could affect a failover or the next reconcile pass. */
   readonly onChange: () => void;
   /** Reports an action to the user. */
   readonly onEvent: (message: string) => void;
@@ -84,8 +84,9 @@ const hiddenEvents: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Runs a cluster on this machine with the same observations and actions as on Kubernetes. A
- * supervised process replaces a StatefulSet, a directory a volume claim, and a file the API server.
+ * Runs a cluster on this machine for `etcd-ts up`, with the same observations and actions as on
+ * Kubernetes. A supervised process replaces a StatefulSet (the workload), a directory a volume
+ * claim, and a file the API server. A run is one invocation of `etcd-ts up`.
  */
 export class LocalCluster implements Platform {
   readonly #options: LocalClusterOptions;
@@ -260,8 +261,8 @@ export class LocalCluster implements Platform {
     });
     const targets = pods.flatMap(({ memberName, uid: podUid, container }) => {
       const plan = this.#planOf(memberName);
-      // A dead process keeps its stream, because the break and the refused reconnect are the
-      // evidence for a failover.
+      // A dead process keeps its Failover.Observe stream, because the break and the refused
+      // reconnect are the evidence for a failover.
       if (plan === undefined || container.state === 'waiting') return [];
       const isSecured = dialsTls(this.#options.cluster(), plan.tls?.client);
       const endpoint = isSecured ? securedUrl(plan.clientUrl) : plan.clientUrl;
@@ -374,7 +375,8 @@ export class LocalCluster implements Platform {
   }
 
   /**
-   * A founder may start on data that was placed there for it. A joining or restored member may not.
+   * An initial member of a new cluster may start on data that the user has placed in its directory.
+   * A joining or restored member may not.
    */
   #ensureVolume({ memberName, replaces }: VolumePlan): void {
     const isGiven = !this.#hasFormed && bootstrapSource(this.#cluster) === undefined;

@@ -17,7 +17,8 @@ type Options = SupervisorOptions & { readonly dir: string; readonly program: rea
 const name = 'follower';
 
 /**
- * Runs a replica's follower as a process, in place of a Deployment. The next run starts it anew.
+ * Runs the follower, which replays a source cluster's changes on a replica cluster, as a local
+ * process in place of a Deployment. The next `etcd-ts up` starts it anew.
  */
 export class LocalFollower {
   readonly #options: Options;

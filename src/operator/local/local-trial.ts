@@ -24,8 +24,8 @@ export type LocalTrialOptions = {
 };
 
 /**
- * Runs a trial restore as a local process, in place of a Kubernetes Job. The result is not
- * persisted, so the next run tries again.
+ * Runs a trial restore, which tests a backup in a temporary folder, as a local process in place of
+ * a Kubernetes Job. The result is not persisted, so the next `etcd-ts up` tries again.
  */
 export class LocalTrial {
   readonly #options: LocalTrialOptions;
@@ -46,7 +46,7 @@ export class LocalTrial {
     // Detached, so that Ctrl-C reaches only this process, which then stops the child.
     const child = spawn(command, args, {
       stdio: ['ignore', 'ignore', 'pipe'],
-      // Its refusals then name the manifest's fields instead of flags.
+      // With this variable, the child's error messages name the manifest's fields instead of flags.
       env: { ...inheritedEnvironment(), ETCD_TS_RESTORE_TRIAL: 'true' },
       detached: true,
       timeout,
@@ -86,7 +86,7 @@ export class LocalTrial {
     });
   }
 
-  /** Stops the trial, or one left by a killed run, and discards its output. */
+  /** Stops the trial, or one left by a killed `etcd-ts up`, and discards its output. */
   async end(): Promise<void> {
     this.#child = undefined;
     this.observed = undefined;

@@ -19,9 +19,9 @@ import { replaceFile, safeJoin, syncFolder } from './folder-files.ts';
 
 /** Marks a directory as a volume, so it is written last and deleted first. */
 const ID_FILE = 'volume-id';
-/** Holds the finding of damage because of which a volume is retained. */
+/** Holds the description of the database damage because of which a volume is retained. */
 const DAMAGE_FILE = 'damage.txt';
-/** In the marker file, the prefix of the word that has a retained volume's expiry time. */
+/** In `ID_FILE`, this prefix marks the time at which a retained volume expires. */
 const UNTIL = 'until-';
 /** The prefix of the folders that keep each replaced cluster's data. */
 const REPLACED = 'replaced-';

@@ -15,7 +15,7 @@ export type StartupResult =
       readonly problems?: readonly string[];
     }
   /**
-   * If `isOver` is set, the failure is permanent and the run ends. Otherwise the run keeps trying.
+   * If `isOver` is set, the failure is permanent and `etcd-ts up` ends. Otherwise it keeps trying.
    */
   | { readonly kind: 'fails'; readonly cause: string; readonly isOver: boolean };
 
@@ -26,7 +26,9 @@ const WAIT_MS_MAX = 300_000;
 /** A member that has exited this many times is considered to be crash-looping. */
 const ENDS_MIN = 3;
 
-/** Evaluates each pass of a starting run until it has succeeded or failed. */
+/**
+ * Evaluates each reconcile pass while `etcd-ts up` starts, until the start has succeeded or failed.
+ */
 export class StartupCheck {
   readonly #startedMs: number;
   #servesSinceMs: number | undefined;
@@ -52,8 +54,8 @@ export class StartupCheck {
         : undefined;
     }
     this.#servesSinceMs = undefined;
-    // After a quorum loss, members without data exit at every start. That must not end the run,
-    // because the cluster can be recovered only while `etcd-ts up` runs.
+    // After a quorum loss, members without data exit at every start. That must not end
+    // `etcd-ts up`, because the cluster can be recovered only while that command runs.
     const loss = conditionIn(status, 'QuorumLost');
     const isLost = loss?.status === 'True';
     if (isLost && loss.reason !== 'Recovering')

@@ -15,7 +15,7 @@ export interface DescribedCluster {
   dataDirOf(memberName: string): string;
 }
 
-/** Facts that are constant during a run. */
+/** Facts that are constant during a run, which is one invocation of `etcd-ts up`. */
 export type RunFacts = {
   readonly cluster: string;
   /** The process that writes the file. */

@@ -17,7 +17,10 @@ import {
 export type ProcessPlan = {
   readonly memberName: string;
   readonly templateHash: string;
-  /** A new recovery token also restarts the process. */
+  /**
+   * The token of a quorum recovery. A new token restarts the process, as a new template (image,
+   * options and pod settings) does.
+   */
   readonly recovery?: string | undefined;
   readonly command: string;
   readonly args: readonly string[];
@@ -49,7 +52,10 @@ const RESTART_MS = { first: 500, longest: 5_000 };
 /** A process that ran this long has recovered, and its restart delay is reset. */
 const HEALTHY_MS = 10_000;
 
-/** The user's variables for etcdctl would contradict the flags that name a replica's source. */
+/**
+ * The environment for child processes, without ETCDCTL_ variables. Those would contradict the flags
+ * that name the source cluster of a replica.
+ */
 export function inheritedEnvironment(): NodeJS.ProcessEnv {
   const all = Object.entries(process.env);
   return Object.fromEntries(all.filter(([name]) => !name.startsWith('ETCDCTL_')));

@@ -4,7 +4,10 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { isMap } from '../api/unknown-fields.ts';
 import { securedPorts } from '../features/tls/secret-names.ts';
 
-/** A field applies unless `written` is undefined or false. */
+/**
+ * A field that works only on Kubernetes. It is reported unless `written`, its value in the
+ * manifest, is undefined or false.
+ */
 type Row = readonly [field: string, written: unknown, alternative: string];
 
 const noSecrets = 'there are no Secrets here';

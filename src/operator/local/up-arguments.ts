@@ -75,12 +75,12 @@ export function parseUpArguments(argv: readonly string[]): Parsed {
   return { kind: 'options', options };
 }
 
-/** The shell command that repeats this run from the folder `from`. */
+/** The shell command that repeats this `etcd-ts up` from the folder `from`. */
 export function upCommand(options: UpOptions, from: string): string {
   return typed(upArguments(options, from), from);
 }
 
-/** The shell command that stops the run in `dir`. */
+/** The shell command that stops the `etcd-ts up` that runs in `dir`. */
 export function downCommand(dir: string, from: string): string {
   return typed(['down', ...dirArguments(dir, from)], from);
 }

@@ -1,3 +1,8 @@
+/**
+ * `etcd-ts up`: runs a manifest's cluster as local processes, with the operator's own reconciler. A
+ * run is one invocation of this command, and a pass is one reconciliation.
+ */
+
 import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { destination } from 'pino';

@@ -12,8 +12,8 @@ const TIMEOUT_MS = 3_600_000;
 
 /**
  * Saves the backup that precedes an update. It runs a local process in place of an EtcdBackup. The
- * result is not persisted, so the next run repeats the command. `--once` ensures that the repeated
- * command does not save a second backup.
+ * result is not persisted, so the next `etcd-ts up` repeats the command. `--once` ensures that the
+ * repeated command does not save a second backup.
  */
 export class LocalUpdateBackup {
   readonly #options: LocalTrialOptions;

@@ -23,7 +23,7 @@ export type StreamTarget = {
 export type ObservableMember = Pick<MemberClient, 'observe' | 'ping' | 'read'>;
 
 export type StreamListeners = {
-  /** Something that a pass or a failover could depend on has changed. */
+  /** Something that a reconcile pass or a failover could depend on has changed. */
   readonly onChange: () => void;
   /** Called after each tick, because a member's silence causes no event by itself. */
   readonly onTick: () => void;
@@ -35,7 +35,10 @@ type Stream = {
   state: ObservedStream['state'];
   last?: ObserveResponse;
   receivedMs: number;
-  /** The running time since which an answer to a ping has been due. */
+  /**
+   * Since when an answer to a ping has been due. Like the other times called "running time" here,
+   * it does not advance while the operator's process is stalled (running-time.ts).
+   */
   dueSinceMs?: number | undefined;
   isPinged: boolean;
   isSilent: boolean;
@@ -54,7 +57,10 @@ const LOGIN_MS = { refused: 5_000, unanswered: 500 };
  * call would wait.
  */
 const SILENT = { msMin: 2_000, heartbeats: 10, msMax: 60_000 };
-/** A member reports a peer as missed after about this many heartbeats. */
+/**
+ * A member reports that it misses a peer after about this many heartbeats without a message from
+ * that peer.
+ */
 const MISSED_HEARTBEATS = 3;
 /** Bounds the warnings copied into the status; a member has one per kind. */
 const STORAGE_WARNINGS_MAX = 8;
@@ -63,8 +69,9 @@ const STORAGE_WARNINGS_MAX = 8;
  * Keeps one Failover.Observe stream to every member. The kernel closes a dead process's stream
  * within a millisecond, long before the pod status changes, and a refused reconnect confirms it.
  *
- * A report holds until the next one, so a healthy cluster causes no work and has no timer. When a
- * member misses a peer, the others are pinged, and their reports age until they answer.
+ * A member's report stays valid until its next report, so a healthy cluster causes no work and has
+ * no timer. When a member misses a peer, the others are pinged, and their reports age until they
+ * answer.
  */
 export class FailoverStreams {
   readonly #clock: Clock;
@@ -332,7 +339,10 @@ function leads({ leaderId, header }: ObserveResponse): boolean {
   return leaderId === header?.memberId;
 }
 
-/** The text goes into the status, so only a version is taken from it. */
+/**
+ * The member's etcd-ts release. The reported text goes into the status, so only a version number is
+ * taken from it.
+ */
 function releaseOf({ release, heartbeatMillis }: ObserveResponse): string {
   const version = /^\d{1,4}\.\d{1,4}\.\d{1,4}/.exec(release)?.[0];
   return version ?? (heartbeatMillis > 0 ? '0.9' : 'earlier');

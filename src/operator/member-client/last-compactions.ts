@@ -3,15 +3,18 @@ import { isFilling } from '../core/alarms.ts';
 import type { MemberReport, MemberView } from '../core/observed.ts';
 
 /**
- * The metrics are the only source for compactions that every release has, and they are too large to
- * read in every pass.
+ * How long a member's last compaction is cached. In some releases only the metrics show it, and
+ * they are too large to read in every reconcile pass.
  */
 const FRESH_MS = 300_000;
 
 type Compaction = MemberReport['compaction'];
 type Entry = { askedMs: number; compaction?: Compaction };
 
-/** Adds the last compaction to the reports of members whose store is filling. */
+/**
+ * Adds the last compaction to the reports of members that have used a quarter of their backend
+ * quota.
+ */
 export class LastCompactions {
   readonly #clock: Clock;
   readonly #read: (memberName: string) => Promise<Compaction>;

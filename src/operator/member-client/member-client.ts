@@ -27,8 +27,8 @@ const CHANGE_TIMEOUT_MS = 10_000;
  */
 const LOGIN_TIMEOUT_MS = 5_000;
 /**
- * The most logins for one call. A token that another client has just obtained may be refused too,
- * or arrive late.
+ * The most logins for one call. More than one may be needed: a token that the client of another
+ * member has just obtained may be refused too, or may reach this member late.
  */
 const LOGINS_MAX = 8;
 /**
@@ -38,13 +38,16 @@ const LOGINS_MAX = 8;
  * bytes.
  */
 const ANSWER_BYTES_MAX = { usual: 64 * 1024, large: 640 * 1024 };
-/** The member list is limited, because a pass compares every listed member with every other. */
+/**
+ * The member list is limited, because a reconcile pass compares every listed member with every
+ * other.
+ */
 export const MEMBERS_MAX = 128;
 
 /** The calls that change a cluster, and that read its users. */
 export type MemberCalls = Pick<MemberClient, 'read' | 'change' | 'tryLogin'>;
 
-/** Undefined while the member has no address. */
+/** Returns a member's client; undefined while the member has no address. */
 export type ClientOf = (memberName: string) => MemberCalls | undefined;
 
 /**
@@ -59,7 +62,7 @@ export class MemberClient {
   readonly #channel: MemberChannel;
   readonly #logIn: LogIn = (user) => this.#authenticate(user);
   readonly #leave: () => void;
-  /** The connection of the newest stream. */
+  /** The connection of the newest Failover.Observe stream. */
   #observed: Channel | undefined;
 
   /**

@@ -19,17 +19,26 @@ import { StoreComparison } from './store-comparison.ts';
 import type { UserTokens } from './user-tokens.ts';
 
 export type MemberTarget = StreamTarget & {
-  /** Only running members are queried: the address of a deleted pod would delay every pass. */
+  /**
+   * Only running members are queried: the address of a deleted pod would delay every reconcile
+   * pass.
+   */
   readonly isRunning: boolean;
-  /** The identity that a foreign member must prove. Without this, its client may only read. */
+  /**
+   * For a member that another program runs, such as one of an etcd that is being taken over: the
+   * identity that it must prove. Without this, its client may only read.
+   */
   readonly expected?: ExpectedMember | undefined;
-  /** Whether another program runs the member, which then has no stream for failovers. */
+  /** Whether another program runs the member, which then has no Failover.Observe stream. */
   readonly isForeign?: boolean;
   /** The probe address, if it cannot be derived from the endpoint. */
   readonly probesUrl?: string;
 };
 
-/** The runner's interface to the members; the simulation has its own implementation. */
+/**
+ * The interface through which a cluster's reconciler reaches the members. The simulation tests have
+ * their own implementation.
+ */
 export type Members = Pick<
   MemberConnections,
   | 'targets'
@@ -136,7 +145,7 @@ export class MemberConnections {
     for (const [, { client }] of left) client.close();
   }
 
-  /** undefined while the member has no address. */
+  /** Returns a member's client; undefined while the member has no address. */
   readonly clientOf = (memberName: string): MemberClient | undefined => {
     const target = this.#targets.find((one) => one.memberName === memberName);
     return target && this.#clientFor(target);

@@ -2,7 +2,7 @@
 export type MemberCredentials = {
   /** Used for `https://` endpoints. Without it, the system's CAs are trusted. */
   readonly tls?: TlsCredentials;
-  /** For the peer port. */
+  /** The TLS credentials for the peer port. */
   readonly peerTls?: TlsCredentials | undefined;
   readonly user?: UserCredentials;
 };

@@ -5,7 +5,7 @@ import { plainUrl } from '../core/member-plan.ts';
 /** The identity that a member must show to be accepted as one that this operator runs. */
 export type ExpectedMember = {
   readonly peerUrl: string;
-  /** undefined until the cluster has formed. */
+  /** The cluster's ID; undefined until the cluster has formed. */
   readonly clusterId: bigint | undefined;
 };
 

@@ -19,7 +19,7 @@ type AskedMember = {
   /** The probe address, if it cannot be derived from the client's endpoint. */
   readonly probesUrl?: string;
   readonly readPeerPort?: () => Promise<PeerList | undefined>;
-  /** Whether it is known not to answer, so that no pass waits for it. */
+  /** Whether the member is known not to answer, so that no reconcile pass waits for it. */
   readonly isSilent?: boolean;
 };
 
@@ -40,7 +40,8 @@ async function viewOf(member: AskedMember): Promise<MemberView> {
   const { memberName, client, probesUrl, readPeerPort, isSilent } = member;
   if (isSilent) return { kind: 'unreachable', memberName, reason: lateReason };
   const probes = probesUrl ?? client.endpoint;
-  // A member list can cause a volume to be deleted, so it counts only if it is this cluster's.
+  // A volume may be deleted because a member list lacks its member, so a list counts only if it is
+  // this cluster's.
   const unlessForeign = (list: Partial<PeerList> | undefined, view: MemberView): MemberView => {
     const { clusterId, members } = list ?? {};
     const peerUrls = members?.flatMap((member) => member.peerUrls);
@@ -88,8 +89,9 @@ async function viewOf(member: AskedMember): Promise<MemberView> {
 }
 
 /**
- * Reads the log's end from the metrics. A client certificate is enough for a report, but the stream
- * that has the log's end needs root's login, which is impossible without a leader.
+ * Reads the member's last log entry from its metrics. A client certificate is enough for
+ * Maintenance.Status. But the Failover.Observe stream, which usually gives that entry, needs root's
+ * login, and a login is impossible without a leader.
  */
 async function withLogEnd(
   report: MemberReport,

@@ -7,7 +7,9 @@ import type { TlsCredentials } from './member-credentials.ts';
 
 /** The same timeout as for gRPC calls; a member that exceeds it is unreachable. */
 const REQUEST_TIMEOUT_MS = 2_000;
-/** Several times the size of a member's extensive metrics. */
+/**
+ * The limit for `/metrics`: several times the size of a member's answer with `--metrics=extensive`.
+ */
 const METRICS_BYTES_MAX = 4 * 1024 * 1024;
 /** The limit for the other answers, which are parsed or copied into the status. */
 const ANSWER_BYTES_MAX = 64 * 1024;
@@ -83,7 +85,8 @@ export async function peerListOf(
       const isList = clusterId !== undefined && members.length > 0 && members.length <= MEMBERS_MAX;
       if (isList) return { clusterId, members };
     } catch {
-      // Try the next scheme: the port may be at another TLS stage than the Secrets suggest.
+      // Try the next scheme: while TLS is turned on or off, the port may use another scheme than
+      // the Secrets suggest.
     }
   }
   return undefined;

@@ -3,18 +3,19 @@ import { methods } from '../../proto/generated/descriptors.ts';
 import type { ObserveResponse } from '../../proto/generated/etcdtspb.ts';
 import type { MemberClient } from './member-client.ts';
 
-/** A member whose stream is open, with its last report. */
+/** A member whose Failover.Observe stream is open, with its last report. */
 type Reporting = { readonly member: Pick<MemberClient, 'read'>; readonly last: ObserveResponse };
 
 /**
- * A member needs several reports within its election timeout, which has five heartbeats or more.
+ * The pause between two calls to a member that is cut off. The member needs several such calls
+ * within its election timeout, which is five heartbeats or more.
  */
 const PAUSE = { heartbeats: 3, msMin: 100, msMax: 10_000 };
 
 /**
  * Tells a member that is cut off from the others that one of them still serves, so that the member
- * drains its clients. By itself, the member cannot tell being cut off from a lost quorum. A member
- * whose disk hangs needs no help, because it can ask the others.
+ * sends its clients to the others. By itself, the member cannot tell being cut off from a lost
+ * quorum. A member whose disk hangs needs no help, because it can ask the others.
  */
 export class ServingReports {
   readonly #clock: Clock;
@@ -27,7 +28,8 @@ export class ServingReports {
   }
 
   /**
-   * Called when a member reports an outage. The reports end with the last such outage or stream.
+   * Starts the calls when a member reports an outage. They end once no member with an open stream
+   * reports that it is cut off.
    */
   wake(): void {
     if (!this.#isRunning) void this.#run();
@@ -39,7 +41,7 @@ export class ServingReports {
       const all = this.#reporting();
       const cutOff = all.filter(({ last }) => isCutOff(last));
       if (cutOff[0] === undefined) break;
-      // A failed call is no evidence, and the member's own evidence expires.
+      // A failed call is ignored. What the member was told earlier expires by itself.
       await report(all, cutOff).catch(() => {});
       const pauseMs = PAUSE.heartbeats * cutOff[0].last.heartbeatMillis;
       await this.#clock.after(Math.min(Math.max(pauseMs, PAUSE.msMin), PAUSE.msMax));

@@ -13,10 +13,10 @@ type Store = NonNullable<MemberReport['store']>;
 type Asked = { readonly memberName: string; readonly client: MemberClient };
 
 /**
- * Finds the store that differs after a CORRUPT alarm. The alarm may name the wrong member or none,
- * because comparing two stores cannot show which is right; a quorum of equal stores can. The
- * comparison runs in the background, so that no reconcile pass waits for it, and is repeated when
- * the members change.
+ * Finds the member whose database (store) differs after a CORRUPT alarm. The alarm may name the
+ * wrong member or none, because comparing two stores cannot show which is right; a quorum of equal
+ * stores can. The comparison runs in the background, so that no reconcile pass waits for it, and is
+ * repeated when the members change.
  */
 export class StoreComparison {
   #found: ReadonlyMap<bigint, Store> = new Map();
@@ -29,7 +29,7 @@ export class StoreComparison {
     const isAlarmed = reports.some(({ report }) =>
       alarmsIn(report.errors).some(({ alarm }) => alarm === 'CORRUPT'),
     );
-    // A verdict outlives the alarm until the differing member is gone.
+    // The result is kept after the alarm has ended, until the differing member is gone.
     const isOver = !reports.some(({ report }) => this.#found.get(report.memberId) === 'alone');
     if (!isAlarmed && isOver) {
       this.#found = new Map();
@@ -42,8 +42,8 @@ export class StoreComparison {
       this.#isUnderWay = true;
       void compare(members, voters)
         .then((found) => {
-          // Without a new verdict the last verdict stands. While a voter has no verdict and no
-          // store is known to differ, each pass compares again.
+          // If the comparison gave no result, the last result stands. While a voter has no result
+          // and no store is known to differ, each pass compares again.
           if (found.size > 0) this.#found = found;
           const isDecided = found.size === voters.length || [...found.values()].includes('alone');
           this.#compared = isDecided ? key : '';
@@ -67,7 +67,10 @@ function unknownCall(error: unknown): undefined {
 
 type Reported = Extract<MemberView, { kind: 'reported' }>;
 
-/** Returns verdicts by member id; empty unless `tally` finds a majority. */
+/**
+ * Returns, by member id, whether each store equals the majority's. It is empty unless `tally` finds
+ * a majority.
+ */
 async function compare(
   members: readonly Asked[],
   voters: readonly Reported[],

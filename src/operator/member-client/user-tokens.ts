@@ -46,7 +46,7 @@ export class UserTokens {
     return () => this.#members.delete(member);
   }
 
-  /** Returns undefined until a login with this name and password has succeeded. */
+  /** The user's token; undefined until a login with this name and password has succeeded. */
   tokenOf(user: UserCredentials | undefined): string | undefined {
     return this.#known(user)?.token;
   }

@@ -10,7 +10,8 @@ import { secretAnnotations, tlsFiles } from './tls-names.ts';
 const block = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 
 /**
- * The limit is needed because every pass compares the certificates. All public CAs are about 150.
+ * The most certificates in one PEM text, because every reconcile pass compares them. For
+ * comparison, there are about 150 public CAs.
  */
 export const CERTIFICATES_MAX = 512;
 
@@ -93,7 +94,7 @@ export const isSelfSigned = oncePer(
   (one: X509Certificate) => one.checkIssued(one) && one.verify(one.publicKey),
 );
 
-/** Only a digest of the private key is remembered. */
+/** Whether the private key belongs to the certificate. The cache keeps only a digest of the key. */
 export const isKeyFor = memoized(
   ({ certificate, key }: Pair) => hash('sha256', key) + certificate,
   ({ certificate, key }) => {

@@ -9,7 +9,7 @@ import { siteVariable } from '../../base/reports/backup-site.ts';
 import type { BackupDestination, CloudBucket } from '../api/backup/backup-destination.ts';
 import type { EtcdCluster, RestoredStatus } from '../api/etcd-cluster.ts';
 
-/** What a container needs to run `etcd-ts backup … PLACE` on a destination. */
+/** What a container needs to run `etcd-ts backup … PLACE` on a backup destination. */
 export type DestinationAccess = {
   /** The command's argument. */
   readonly location: string;
@@ -141,7 +141,7 @@ function secretVariables({ kind }: CloudBucket, name: string): readonly V1EnvVar
 
 /**
  * The etcd client follows these variables too, so etcd is exempted from the proxy. Its names end in
- * `.svc`, except in a takeover.
+ * `.svc`, except while an existing etcd is taken over.
  */
 function proxyVariables({ kind, proxy }: CloudBucket, endpoint: string): readonly V1EnvVar[] {
   if (proxy === undefined) return [];

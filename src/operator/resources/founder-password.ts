@@ -10,9 +10,9 @@ const name = 'etcd-ts-root-password';
 const mountPath = '/etc/etcd-ts/root';
 
 /**
- * Gives root's password to a founder. The password is a file, because kubelet would expand a
- * variable if the manifest's options named it. The Secret is optional, because the pod must be able
- * to restart after the Secret is lost.
+ * Gives root's password to a founder (an initial member), which enables authentication with it. The
+ * password is a file, because kubelet would expand a variable if the manifest's options named it.
+ * The Secret is optional, because the pod must be able to restart after the Secret is lost.
  */
 export function founderPasswordPart(
   { rootSecret }: MemberPlan,

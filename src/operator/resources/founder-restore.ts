@@ -1,3 +1,9 @@
+/**
+ * The parts of a pod with which a founder restores its data. The founder is the first member of a
+ * cluster that starts from a backup or, for a replica cluster, from a copy of its source cluster
+ * (the seed).
+ */
+
 import type { V1Container, V1EnvVar, V1PodSpec } from '@kubernetes/client-node';
 import { declaredNamesVariable } from '../../base/reports/reserved-users.ts';
 import { revisionBump, timedBumpVariable } from '../../base/revision-bump.ts';
@@ -15,7 +21,7 @@ import { initialClusterText } from './server-flags.ts';
 export const restoreContainerName = 'restore';
 const scratchVolume = 'restore-scratch';
 
-/** Identifies a source, to detect that the manifest has changed it. */
+/** Identifies a restore source, to detect that the manifest has changed it. */
 export function restoreHash(source: RestoreSource): string {
   const { place, name, point, keyPrefix, identity, pod, allowsEmpty } = source;
   return contentHash({ place, name, point, keyPrefix, identity, pod, allowsEmpty });
@@ -68,8 +74,8 @@ export function usesRestoreIdentity(templateHash: string): boolean {
 /**
  * The Secrets of a restore, as variables. Root gets the password of its Secret, because the
  * password in the backup may be lost. That Secret is optional in two cases: a Secret that the
- * operator generates may not exist yet during the trial, and a Secret that the spec no longer asks
- * for may be gone.
+ * operator generates may not exist yet during the trial restore, and a Secret that the spec no
+ * longer asks for may be gone.
  */
 export function restoreEnvironment(
   cluster: EtcdCluster,
@@ -104,7 +110,7 @@ export function restoreFlags(
     `--initial-cluster-token=${bootstrap.initialClusterToken}`,
   ];
   const bump = [
-    // The bump and the compaction force watchers and caches to resync.
+    // Raising the revision and marking it as compacted force watchers and caches to resync.
     `--bump-revision=${revisionBump}`,
     ...(restore?.bumpFrom === undefined ? [] : [`--bump-from=${restore.bumpFrom}`]),
     '--mark-compacted',

@@ -41,8 +41,8 @@ export const annotationKeys = Object.freeze({
   /** On a claim that no member uses: what its volume holds. */
   contents: 'etcd-ts.dev/contents',
   /**
-   * On such a claim: what its volume holds, as read for one decision of a restore. `successor` says
-   * whether a later history has continued that data.
+   * On a claim that no member uses: what its volume holds, as read for one decision of a restore.
+   * `successor` says whether the backups show a later cluster that has continued that data.
    */
   reading: 'etcd-ts.dev/reading',
   successor: 'etcd-ts.dev/successor',
@@ -59,7 +59,7 @@ export const annotationKeys = Object.freeze({
   replaces: 'etcd-ts.dev/replaces',
   /** On a StatefulSet that starts from a backup: the hash of the restore source. */
   restoreHash: 'etcd-ts.dev/restore-hash',
-  /** `true` on a trial's Job whose pod requests no resources. */
+  /** `true` on the Job of a trial restore whose pod requests no resources. */
   withoutRequests: 'etcd-ts.dev/without-requests',
   /** On a StatefulSet: the image, and a hash of the command line, that the operator wrote. */
   image: 'etcd-ts.dev/image',
@@ -88,13 +88,19 @@ export const annotationKeys = Object.freeze({
   damage: 'etcd-ts.dev/damage',
   /** On the retained claim of a failed member: when the operator deletes it. */
   keptUntil: 'etcd-ts.dev/kept-until',
-  /** On a StatefulSet or claim: when the operator last revoked its unanswered writes. */
+  /**
+   * On a StatefulSet or claim: when the operator last changed the object only to make its own
+   * delayed writes fail (runner/late-writes.ts).
+   */
   writesRevokedAt: 'etcd-ts.dev/writes-revoked-at',
   /** On a claim: the rejected size, a space, and the API server's reason. */
   refusedSize: 'etcd-ts.dev/refused-size',
 });
 
-/** A pod with this gate waits until the operator has tied it to its member (Memory volumes). */
+/**
+ * A scheduling gate for in-memory members. The pod waits until the operator has recorded it as the
+ * one pod that holds its member's data.
+ */
 export const freshVolumeGate = 'etcd-ts.dev/fresh-volume';
 
 type Labels = Readonly<Record<string, string>>;
@@ -146,10 +152,10 @@ export function ownerReference(cluster: EtcdCluster): V1OwnerReference {
 }
 
 /**
- * The owners of the objects that members need to run. An unfinished takeover adds a second owner,
- * so that the objects survive a foreground deletion until the cluster is given back
- * (features/takeover/safeguards.ts). While the cluster is given back, that is the only owner,
- * because Kubernetes keeps removing a deleted owner.
+ * The owners of the objects that members need to run. An unfinished takeover of an existing etcd
+ * StatefulSet adds a second owner, so that the objects survive a foreground deletion until the etcd
+ * is given back to that StatefulSet (features/takeover/safeguards.ts). While the cluster is given
+ * back, that is the only owner, because Kubernetes keeps removing a deleted owner.
  */
 export function ownersOf(cluster: EtcdCluster): V1OwnerReference[] {
   const { anchorUID: uid, phase } = cluster.status?.takeover ?? {};

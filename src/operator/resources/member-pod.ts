@@ -110,8 +110,8 @@ function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {
     ...serverEnvironment(plan),
     ...password.env,
   ];
-  // A takeover's option may extend one of these flags' lists with the old members' name, and then
-  // replaces the flag.
+  // While an existing etcd is taken over, an option may repeat one of these flags with the old
+  // members' host name appended. That option then replaces the flag.
   const isContinued = (flag: string) => plan.etcdOptions.some((one) => one.startsWith(`${flag},`));
   const more = [
     ...quotaFlags(plan.quotaBytes),
@@ -168,9 +168,9 @@ const founding = `${foundingFlag}new`;
 const stateVariable = 'INITIAL_CLUSTER_STATE';
 
 /**
- * A founder reads its state from a pod annotation at each container start. The operator can thus
- * end the bootstrap without a restart, which matters because a node that returns with an empty disk
- * restarts the container in the same pod.
+ * A founder (an initial member) reads `--initial-cluster-state` from a pod annotation at each
+ * container start. The operator can thus end the bootstrap without a restart, which matters because
+ * a node that returns with an empty disk restarts the container in the same pod.
  */
 const initialClusterState: V1EnvVar = {
   name: stateVariable,
@@ -210,12 +210,13 @@ function affinityOf(cluster: EtcdCluster, plan: MemberPlan): V1Affinity | undefi
 }
 
 /**
- * Selects the pods that a member keeps away from. A successor does not avoid its predecessor: if
- * every node has a member, any other node would end up with two voters.
+ * Selects the pods that a member keeps away from. A new member does not avoid the member that it
+ * replaces: if every node has a member, any other node would end up with two voters.
  */
 function stayingMembers(cluster: EtcdCluster, { predecessor }: MemberPlan): V1LabelSelector {
   const matchLabels = clusterSelector(cluster);
-  // A trial restore may have the cluster's label too.
+  // The member label is required, because the pod of a trial restore may have the cluster's label
+  // too.
   const members = { key: labelKeys.member, operator: 'Exists' };
   if (predecessor === undefined) return { matchLabels, matchExpressions: [members] };
   const others = { key: labelKeys.member, operator: 'NotIn', values: [predecessor] };

@@ -21,10 +21,11 @@ import { tlsText } from './tls-flags.ts';
  * restarted.
  *
  * The claim is mounted by name and is not a volumeClaimTemplate: a StatefulSet would quietly
- * replace a lost claim by an empty one and start the member on it under its old identity, which
- * can undo acknowledged writes. So the pod waits instead, and the operator replaces the member.
+ * replace a lost claim by an empty one and start the member on it under its old identity, which can
+ * undo acknowledged writes. So the pod waits instead, and the operator replaces the member.
  *
- * Only a restart has the strategy RollingUpdate, until its new pod exists.
+ * The update strategy is normally OnDelete. The operator sets RollingUpdate only for a restart,
+ * until the new pod exists.
  */
 export function memberStatefulSet(
   cluster: EtcdCluster,
@@ -84,9 +85,9 @@ export function commandHash(container: V1Container | undefined): string {
 
 /**
  * Patches a StatefulSet to the OnDelete strategy, so that only the next full apply restarts its
- * pod. A founder's StatefulSet is also patched so that it joins instead of bootstrapping. The patch
- * is empty if both are already so. All other fields stay, including those that an earlier release
- * rendered differently.
+ * pod. An initial member's StatefulSet is also patched so that it joins instead of bootstrapping.
+ * The patch is empty if both are already so. All other fields stay, including those that an earlier
+ * release rendered differently.
  */
 export function steadyStatePatch({ metadata, spec }: V1StatefulSet): readonly object[] {
   const key = annotationKeys.initialClusterState;

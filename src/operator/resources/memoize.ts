@@ -1,8 +1,10 @@
-/** Caches results across passes. Only for pure functions whose results are never mutated. */
+/**
+ * Caches results across reconcile passes. Only for pure functions whose results are never mutated.
+ */
 
 /**
- * The total length of one function's keys: a template or a few certificates for each of 1,000
- * clusters.
+ * The limit on the total length of one function's cache keys. It allows a pod template or a few
+ * certificates for each of 1,000 clusters.
  */
 const KEY_CHARS_MAX = 4 * 1024 * 1024;
 

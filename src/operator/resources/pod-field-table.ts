@@ -1,4 +1,7 @@
-/** What becomes of each field of `podTemplate.spec`. A field without a row does not compile. */
+/**
+ * How each field of `podTemplate.spec` is treated for members, for backup pods, and when an
+ * existing etcd StatefulSet is taken over. A field without a row does not compile.
+ */
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 
 type PodSettings = EtcdCluster['spec']['podTemplate']['spec'];
@@ -14,7 +17,7 @@ type Treatment = 'copied' | 'adapted' | 'omitted';
 type Row = {
   readonly members: Exclude<Treatment, 'omitted'>;
   readonly backups: Treatment;
-  /** From the old pods to the new members. */
+  /** How the field passes from the pods that are taken over to the new members. */
   readonly takeover: Treatment;
 };
 

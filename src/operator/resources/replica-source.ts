@@ -1,4 +1,7 @@
-/** How the seed and the follower of a replica reach its source. */
+/**
+ * How a replica cluster reaches the source cluster that it copies. Two processes need that: the
+ * seed, which makes the first copy, and the follower, which replays later changes.
+ */
 import type { V1Volume } from '@kubernetes/client-node';
 import type { ReplicaSource } from '../api/cluster/replica.ts';
 import type { SeedPlace } from '../api/cluster/restore.ts';

@@ -2,7 +2,7 @@ import type { TrustRecord } from '../api/cluster/tls.ts';
 
 /**
  * The planned content of a certificate Secret. Keys are generated when it is written, because many
- * passes may compute the same plan and only one executes it.
+ * reconcile passes may compute the same plan and only one executes it.
  */
 export type SecretPlan = {
   readonly name: string;

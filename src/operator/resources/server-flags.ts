@@ -9,7 +9,10 @@ import {
 /** Where a process listens and keeps its data; a pod and `etcd-ts up` differ only here. */
 export type ServerLocation = {
   readonly dataDir: string;
-  /** The TLS stage of the plan decides the schemes of these two. */
+  /**
+   * The schemes of these two URLs are replaced, depending on whether each port accepts plain text,
+   * TLS or both.
+   */
   readonly listenPeerUrl: string;
   readonly listenClientUrl: string;
   readonly listenMetricsUrl: string | undefined;
@@ -54,8 +57,8 @@ function listenUrls(url: string, stage: TlsStage = 'plain'): string {
 }
 
 /**
- * At the stage `both` a member advertises both schemes, and shows each client the URL with that
- * client's scheme.
+ * While its client port accepts both plain text and TLS, a member advertises both schemes, and
+ * shows each client the URL with that client's scheme.
  */
 function advertisedUrls(url: string, stage: TlsStage | undefined): string {
   return stage === 'both' ? listenUrls(url, stage) : url;

@@ -6,7 +6,7 @@ const mib = 1_024 ** 2;
 /** The server's default quota. */
 export const defaultQuotaBytes = 2 * gib;
 
-/** The share of a volume that a store may take if it is to fit twice. */
+/** The fraction of a volume that a member's database may take if it is to fit twice. */
 const twoCopiesShare = 0.45;
 
 /** The smallest volume on which a member can receive a store of this size, or defragment it. */

@@ -69,8 +69,8 @@ export function tlsMounts(tls: MemberTls | undefined): V1VolumeMount[] {
 
 /**
  * Lets `kubectl exec POD -- etcd-ts ctl …` reach the member without flags. That command's protocol
- * and certificate change with the member's, so it has the operator's user agent and does not count
- * as a client that a TLS change must wait for.
+ * and certificate change together with the member's. So it sends the operator's user agent, and
+ * does not count as a client that a TLS change must wait for.
  */
 export function clientEnvironment(tls: MemberTls | undefined): V1EnvVar[] {
   const userAgent = { name: userAgentVariable, value: ownUserAgent };

@@ -15,8 +15,8 @@ type Members = { readonly clientOf: ClientOf; streams(): readonly ObservedStream
 
 /**
  * Moves the clients off a member that is about to be removed. That takes seconds. If a member has
- * failed or the leader has changed meanwhile, this resolves to false, and the next pass decides
- * again whether the removal is safe.
+ * failed or the leader has changed meanwhile, this resolves to false, and the next reconcile pass
+ * decides again whether the removal is safe.
  */
 export async function drainMember(
   name: string,

@@ -37,8 +37,8 @@ export function mayIdle(
 
 /**
  * Slows the passes of a cluster that stays blocked, as all clusters may after the loss of a zone.
- * Watches and streams still wake the cluster at once. The pause is a tenth of the time for which
- * the cluster has been blocked, so other changes are noticed at most 10% later.
+ * Watches and the members' reports still wake the cluster at once. The pause is a tenth of the time
+ * for which the cluster has been blocked, so other changes are noticed at most 10% later.
  */
 export class BlockedBackoff {
   #message: string | undefined;

@@ -17,7 +17,7 @@ type Parts = { readonly platform: Platform; readonly clock: Clock; readonly log:
  * A write that got no answer may still arrive, and so may a write of the previous Lease holder.
  * Each such write names the resourceVersion of its object. To revoke such writes, the operator
  * changes the objects, and so their versions. After that revocation, a late write has either
- * landed, and the pass sees its effect, or it will fail with a conflict.
+ * landed, and the reconcile pass sees its effect, or it will fail with a conflict.
  */
 export class LateWrites {
   readonly #parts: Parts;
@@ -44,7 +44,8 @@ export class LateWrites {
     const { platform, clock, log } = this.#parts;
     const sinceMs = this.#doubtSinceMs;
     if (sinceMs === undefined || !this.#isRevocationDue) return;
-    // A deleted cluster may still have to stop the last pod of its takeover.
+    // A deleted cluster may still have to stop the last pod of an etcd StatefulSet that it was
+    // taking over.
     const isHalted = haltReasonOf(cluster) !== undefined && !this.#isHoldingBack;
     this.#isHoldingBack = false;
     if (isHalted || !platform.mayAct(cluster)) return;
@@ -53,7 +54,8 @@ export class LateWrites {
       await platform.revokeWrites?.(cluster, platform.snapshot(cluster, []), time);
     } catch (error) {
       // An admission policy may refuse every change of an old StatefulSet, and only a restart with
-      // a new template can fix that. The operator then waits until the late writes have timed out.
+      // a new template (image, options and pod settings) can fix that. The operator then waits
+      // until the late writes have timed out.
       if (clock.monotonicMs() - sinceMs < WRITE_MS_MAX) {
         if (!(error instanceof KubernetesError)) throw error;
         const { namespace, name } = cluster.metadata;
@@ -81,7 +83,7 @@ export class LateWrites {
     return true;
   }
 
-  /** Resolves to false if the object has changed since it was observed. */
+  /** Executes an action. Resolves to false if its object has changed since it was observed. */
   async execute(cluster: EtcdCluster, action: PlatformAction): Promise<boolean> {
     try {
       await this.watch(action, this.#parts.platform.execute(cluster, action));

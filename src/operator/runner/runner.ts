@@ -44,7 +44,10 @@ import { LateWrites } from './late-writes.ts';
 export type RunnerOptions = Surroundings & {
   /** Called when a pass has recorded its status, before its actions. */
   readonly onResult?: (result: ReconcileResult) => void;
-  /** Whether a cluster with nothing to do gets passes only rarely, which suits large fleets. */
+  /**
+   * Whether a cluster with nothing to do gets passes only rarely, which suits an operator with many
+   * clusters.
+   */
   readonly rests?: boolean;
   readonly fleet?: Fleet | undefined;
   readonly connect?: (options: ConnectionOptions) => Members;
@@ -169,9 +172,9 @@ export class Runner {
   }
 
   /**
-   * For an operator pod without the Lease: keeps the streams to the members open, and resolves to
-   * the delay before the next call. The Lease holder may die together with a member's node, and the
-   * next holder would notice the dead member too late.
+   * For an operator pod without the Lease: keeps the Failover.Observe streams to the members open,
+   * and resolves to the delay before the next call. The Lease holder may die together with a
+   * member's node, and the next holder would notice the dead member too late.
    */
   async watchPassively(stored: EtcdCluster): Promise<number | undefined> {
     await this.#prepare(stored);
@@ -318,7 +321,7 @@ export class Runner {
     }
   }
 
-  /** Resolves to false if nothing was done. */
+  /** Executes one action. Resolves to false if nothing was done. */
   async #dispatch(action: Exclude<Action, EmitEvent>): Promise<boolean> {
     const { platform } = this.#options;
     const { clientOf } = this.connections;

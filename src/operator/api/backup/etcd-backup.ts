@@ -42,7 +42,10 @@ export type EtcdBackup = ReturnType<typeof readEtcdBackup>;
 export type EtcdBackupStatus = Parsed<typeof backupStatus>;
 export type BackupPhase = EtcdBackupStatus['phase'];
 export type BackupCondition = EtcdBackupStatus['conditions'][number];
-/** Set once the backup is stored, even if verification fails later. */
+/**
+ * The status fields that describe a stored backup. They are set even if its verification fails
+ * later.
+ */
 export type BackupDetails = Pick<EtcdBackupStatus, keyof typeof figures>;
 
 const backupSpec = withRules(

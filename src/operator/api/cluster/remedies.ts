@@ -14,7 +14,7 @@ const remedy = reported('', {
 
 export type RemedyStatus = Parsed<typeof remedy>;
 
-/** Without an object, the command acts on the EtcdCluster. */
+/** A suggested command. If `object` is absent, the command acts on the EtcdCluster. */
 export type Remedy = Omit<RemedyStatus, 'object'> & { readonly object?: string | undefined };
 
 /**

@@ -42,7 +42,8 @@ export type RestoreSource = {
   /** The private key of an encrypted backup: a key of a Secret, or a file for `etcd-ts up`. */
   readonly identity?: { readonly name: string; readonly key: string } | { readonly path: string };
   /**
-   * Each pass takes the missing settings from the EtcdBackup (features/restore/named-backups.ts).
+   * Each reconcile pass takes the missing settings from the EtcdBackup
+   * (features/restore/named-backups.ts).
    */
   readonly pod?: BackupPodSettings;
   readonly timeoutSeconds?: number;
@@ -57,8 +58,8 @@ export type RestoreSource = {
 
 /**
  * Set to the EtcdCluster's UID, this annotation lets a new cluster start without data. It is needed
- * if the destination of the cluster's restore is empty, or if the namespace has EtcdBackups of an
- * earlier cluster of the same name.
+ * if the backup destination of the cluster's restore is empty, or if the namespace has EtcdBackups
+ * of an earlier cluster of the same name.
  */
 export const startEmptyAnnotation = 'etcd-ts.dev/start-empty';
 /**
@@ -75,7 +76,9 @@ type RestorePoint = {
   readonly toRevision?: number;
   readonly toTime?: string;
   readonly latest?: true;
-  /** These select among the clusters and histories that the destination holds. */
+  /**
+   * `clusterID` and `history` select among the clusters and histories that the destination holds.
+   */
   readonly clusterID?: string;
   readonly history?: string;
 };
@@ -147,7 +150,7 @@ export function restoreRequest(from: RestoreSource | undefined) {
 /**
  * Whether all stored changes are restored, which is the default unless one snapshot is named. The
  * parser does not fill in that default, because that would change `restoreHash`, which workloads
- * have stored.
+ * (StatefulSets) have stored.
  */
 export function takesLatest({ place, name, point }: RestoreSource): boolean {
   if (replaysChanges(point)) return point.latest === true;

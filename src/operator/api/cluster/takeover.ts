@@ -1,3 +1,8 @@
+/**
+ * The schema of a takeover, which migrates an etcd that another StatefulSet runs to the operator
+ * (`spec.bootstrap.adopt`). That StatefulSet's members are the old members.
+ */
+
 import type { V1ServiceSpec } from '@kubernetes/client-node';
 import { backupRunFields } from '../backup/backup-run.ts';
 import {

@@ -57,7 +57,7 @@ export type IssuerRef = { readonly name: string; readonly kind: string; readonly
 
 export const certificateBounds = Object.freeze({
   durationDefault: '90d',
-  /** A shorter-lived certificate could expire before kubelet delivers its successor. */
+  /** A shorter-lived certificate could expire before kubelet delivers the renewed certificate. */
   durationMinMs: 600_000,
   extraNamesMax: 32,
   commonNameLengthMax: 64,

@@ -108,7 +108,10 @@ export type WarningReason = { [Title in keyof Sections]: keyof Sections[Title] }
 
 export type Warning = {
   readonly reason: WarningReason;
-  /** Describes only the problem. In `status.warnings`, the remedies are appended to it. */
+  /**
+   * Describes only the problem. In `status.warnings`, the suggested commands (`remedies`) are
+   * appended to it.
+   */
   readonly message: string;
   readonly member?: string;
   /**

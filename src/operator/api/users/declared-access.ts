@@ -1,4 +1,6 @@
-/** Shared by EtcdUser and EtcdRole, each of which represents one entity in one cluster. */
+/**
+ * The fields shared by EtcdUser and EtcdRole, which declare one etcd user or role in one cluster.
+ */
 import type { KubernetesObject } from '@kubernetes/client-node';
 import {
   ageColumn,

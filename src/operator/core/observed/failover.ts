@@ -40,7 +40,9 @@ export type FailoverReport = {
   readonly fullVolumeBytes?: number;
   /** Why the member cannot serve clients, by its own diagnosis. */
   readonly outage?: OutageCause;
-  /** What the member has found damaged in its store. The text has passed `findingText`. */
+  /**
+   * What the member has found damaged in its store (database). The text has passed `findingText`.
+   */
   readonly damage?: string;
   /** Whether the member belongs to a replica cluster, which is a live copy of another cluster. */
   readonly isReplica?: true;

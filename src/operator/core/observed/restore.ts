@@ -4,7 +4,10 @@ import { maybeProtections } from '../../../base/reports/protections.ts';
 import type { RestoredStatus } from '../../api/etcd-cluster.ts';
 import { omitUndefined } from '../../api/schema.ts';
 import { maybeJson } from '../../resources/json-text.ts';
-/** A Job or process that restores a backup elsewhere to check that it is usable. */
+/**
+ * A trial: a Job or process that restores a backup into temporary space, to check that it is
+ * usable.
+ */
 export type ObservedTrial = {
   /** '' if the trial could not be created; `message` then says why. */
   readonly uid: string;

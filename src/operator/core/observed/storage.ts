@@ -91,7 +91,7 @@ export type KeptVolume = {
   readonly id: string;
   /** The UID of the cluster that left it. */
   readonly clusterUid: string;
-  /** A workload or process of that cluster is still there. */
+  /** Whether a StatefulSet or process of that cluster is still there. */
   readonly isInUse: boolean;
   readonly hasPeerTls?: boolean | undefined;
   readonly protections?: string | undefined;

@@ -40,7 +40,7 @@ export type ArbiterResult = {
 };
 
 type Entry = OperationRequest & {
-  /** Its record in the last status. */
+  /** The request's entry in the last status. */
   readonly before: Operation | undefined;
   readonly deadlineMs: number;
 };
@@ -138,8 +138,8 @@ function contenders(input: PlanInput, due: readonly Entry[]): readonly Entry[] {
 }
 
 /**
- * A member that is about to leave is not restarted, unless its old template may be what keeps its
- * replacement from being scheduled.
+ * A member that is about to leave is not restarted, unless its old template (image, options and pod
+ * settings) may be what keeps its replacement from being scheduled.
  */
 function restartsLeavingMember({ state }: PlanInput, entry: Entry, due: readonly Entry[]): boolean {
   if (entry.kind !== 'Update' || entry.phase !== 'Starting') return false;

@@ -10,8 +10,8 @@ import { type MemberState, voters } from '../state.ts';
 import { type PlanInput, type StepOutcome, waitFor } from '../step.ts';
 
 /**
- * When the member was promoted. Undefined for a learner, for a founder, and if no status has
- * recorded the promotion.
+ * When the member was promoted. Undefined for a learner, for an initial member, and if no status
+ * has recorded the promotion.
  */
 export function promotedTimeOf(
   { cluster, nowMs }: PlanInput,

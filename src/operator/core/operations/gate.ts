@@ -35,11 +35,14 @@ export type Exemption =
   | 'Removed'
   /** The manifest asks for all members to stop. */
   | 'Hibernation'
-  /** The manifest asks for a restore whose trial has passed, or has withdrawn it. */
+  /**
+   * The manifest asks for a restore of a backup that has passed its trial restore, or has withdrawn
+   * that restore.
+   */
   | 'Restore'
   /** The quorum is permanently lost, and its recovery is confirmed. */
   | 'Recovery'
-  /** The takeover is finished, and the pod of an old member is left over. */
+  /** The takeover of an existing etcd StatefulSet is finished, and one of its pods is left over. */
   | 'TakenOver';
 
 /** The change being checked. `others` are all voters except `member`. */
@@ -104,8 +107,9 @@ function permitFor(
 }
 
 /**
- * The permit to restart a member that is known not to vote, because a new template may fix it. A
- * learner that can start gets no such permit, and waits for its turn like any member.
+ * The permit to restart a member that is known not to vote, because a new template (image, options
+ * and pod settings) may fix it. A learner that can start gets no such permit, and waits for its
+ * turn like any member.
  */
 export function nonVotingPermit(member: MemberState): Permit | undefined {
   if (member.verdict.votes !== 'no' || (member.listed?.isLearner && !cannotStart(member)))
@@ -225,7 +229,8 @@ function noFailedVoterStays({ member, others }: Case): string | undefined {
 }
 
 /**
- * The last undamaged voter stays, even if it is down for now: the others can be rebuilt from it.
+ * The last undamaged voter stays, even if it is down for now: replacements of the other members can
+ * copy its data.
  */
 function undamagedCopyStays({ member, others }: Case): string | undefined {
   const isUndamaged = ({ damage, verdict }: MemberState) => !damage && verdict.hasData !== 'no';
@@ -237,8 +242,8 @@ function undamagedCopyStays({ member, others }: Case): string | undefined {
 
 function quorumSurvivesRemoval({ member, others }: Case): string | undefined {
   if (member.isLearner) return undefined;
-  // A voter whose store differs from the others still votes. Unless that vote counts, a lost member
-  // could never be removed while such a voter exists.
+  // A voter whose store (database) differs from the others still votes. Unless that vote counts, a
+  // lost member could never be removed while such a voter exists.
   const differing = others.filter(
     ({ verdict }) => verdict.votes === 'yes' && verdict.hasData !== 'yes',
   );
@@ -254,8 +259,8 @@ export function isUnreadyBySidecar({ verdict: { state, cause }, report }: Member
 
 /**
  * Counts the votes on which a change may rely. A voter that lags or is unready does vote, but does
- * not count. A damaged voter counts. Otherwise two damaged voters could never be rebuilt from one
- * undamaged voter, and a lost voter could never be removed while another voter is damaged.
+ * not count. A damaged voter counts. Otherwise two damaged voters could never be replaced by copies
+ * of one undamaged voter, and a lost voter could never be removed while another voter is damaged.
  */
 function reliableVotes(members: readonly MemberState[]): number {
   const voting = members.filter(({ verdict }) => verdict.votes === 'yes');

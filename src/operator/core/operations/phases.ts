@@ -41,7 +41,9 @@ import {
 } from './gate.ts';
 import type { Turn } from './request.ts';
 
-/** Checks the gate. A leader first transfers leadership, and is disrupted in a later pass. */
+/**
+ * Checks the gate. A leader first transfers leadership, and is disrupted in a later reconcile pass.
+ */
 export function gated(
   input: PlanInput,
   change: Change,
@@ -66,7 +68,9 @@ export function gated(
     : planLeaderTransfer(state, change.member, reason);
 }
 
-/** Deletes the workloads that are not being deleted yet, without the gate's checks. */
+/**
+ * Deletes the workloads (StatefulSets) that are not being deleted yet, without the gate's checks.
+ */
 export function stopAll(
   exemption: Exemption,
   workloads: readonly (ObservedWorkload | undefined)[],

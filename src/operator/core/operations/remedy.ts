@@ -130,7 +130,8 @@ export function overdueRemedies(
 }
 
 function lastResort({ cluster, state, settings: { advice } }: PlanInput): Suggestion {
-  // During a takeover a restore needs more steps, which the takeover feature suggests.
+  // While an existing etcd is being taken over, a restore needs more steps, which features/takeover
+  // suggests.
   if (!state.hasFormed || hasQuorum(state) || state.members.some(({ old }) => old))
     return {
       action: 'The operator keeps trying, and its events say what fails',
@@ -149,8 +150,8 @@ function lastResort({ cluster, state, settings: { advice } }: PlanInput): Sugges
 /**
  * Returns the remedies that are shown even before the deadline. Waiting does not help a member that
  * lacks memory or disk space, a node may have been drained for good, and an outage costs too much
- * to wait. Two cases do wait for the deadline: an old member of a takeover, which can only be
- * abandoned, and a crash or hang that the missing quorum may have caused.
+ * to wait. Two cases do wait for the deadline: a member of an etcd that is being taken over, which
+ * can only be abandoned, and a crash or hang that the missing quorum may have caused.
  */
 export function urgentRemedies(input: PlanInput): readonly Remedy[] {
   const { state } = input;
@@ -166,8 +167,9 @@ export function urgentRemedies(input: PlanInput): readonly Remedy[] {
 export const cannotRunReason = 'MemberCannotRun';
 
 /**
- * Names the members that have the wanted template, but cannot run until a person changes the spec.
- * They keep running out of memory or disk space, or the name of their image is invalid.
+ * Names the members that have the wanted template (image, options and pod settings), but cannot run
+ * until a person changes the spec. They keep running out of memory or disk space, or the name of
+ * their image is invalid.
  */
 export function persistentFailure(input: PlanInput): Cause | undefined {
   const remedies = input.state.members.flatMap((member) => {

@@ -101,7 +101,7 @@ const LATEST_MS = Date.UTC(9999, 11, 31);
  * Keeps a failed member's volume for inspection. This must precede the removal, after which the
  * member looks like one that was scaled away. A silent member with a retained volume counts as
  * lost, so an operator that is killed in between still removes it. A volume with a damaged store
- * does not expire, and is retained after the removal.
+ * (database) does not expire, and is retained after the removal.
  */
 function keepVolumeForAWhile(
   input: PlanInput,

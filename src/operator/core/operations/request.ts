@@ -49,7 +49,7 @@ export const operationTable: Readonly<Record<Rank, Rule>> = {
   Last: { begun: 'finishes' },
 };
 
-/** What an operation would do in this pass. It is over if the outcome is `continue`. */
+/** What an operation would do in this reconcile pass. It is over if the outcome is `continue`. */
 export type Turn = {
   readonly phase: OperationPhase;
   readonly outcome: StepOutcome;

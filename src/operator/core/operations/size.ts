@@ -1,4 +1,7 @@
-/** Scales the cluster to its target size, which depends on what the features have requested. */
+/**
+ * Scales the cluster to its target size. That size depends on the other requested operations
+ * (changes to the members): a replacement, for example, needs one more member for a while.
+ */
 
 import { isServing, type MemberState, ownMembers } from '../state.ts';
 import { meetsPreconditions, type PlanInput } from '../step.ts';
@@ -19,7 +22,7 @@ export function sizeRequests(
   others: readonly OperationRequest[],
 ): readonly OperationRequest[] {
   if (!meetsPreconditions(input, 'quorum')) return [];
-  // A takeover adds and removes the members itself.
+  // The takeover of an existing etcd adds and removes the members itself.
   if (others.some(({ kind, rank }) => kind === 'Takeover' && rank !== 'Last')) return [];
   const { cluster, state } = input;
   const { size } = cluster.spec;
@@ -59,7 +62,7 @@ export function isFenced(requests: readonly OperationRequest[], name: string | u
 
 /**
  * The recorded operation whose member has already left. Cleaning up after that member, and adding
- * its successor, count as part of that operation.
+ * its replacement, count as part of that operation.
  */
 export function unfinishedOperation({ cluster, state }: PlanInput): Subject | undefined {
   const found = operationsIn(cluster.status).find(

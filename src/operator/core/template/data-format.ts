@@ -23,7 +23,8 @@ function opens(reader: number | undefined, writer: number | undefined): boolean 
   if (reader === undefined || writer === undefined) return undefined;
   if (reader >= writer) return true;
   if (reader < firstOfFormat3) return false;
-  // Up to 0.10, only a replica has a later format, and image.ts guards that.
+  // Up to 0.10, only the data of a replica cluster (`spec.replica`) has a later format, and
+  // image.ts guards that.
   return writer <= release(0, 10) ? true : undefined;
 }
 
@@ -56,7 +57,7 @@ type DataImage = Omit<NonNullable<EtcdClusterStatus['dataImages']>[number], 'vol
 
 /**
  * Returns the image that may have written to the member's volume. A pod may start and vanish
- * between two passes, so a workload's image counts as soon as it is set.
+ * between two reconcile passes, so a workload's image counts as soon as it is set.
  *
  * The image is marked as unstarted if the image itself may be the mistake: the first pod cannot
  * pull it, or the pod is refused and no other member has run the image. That makes it likely that
@@ -91,7 +92,10 @@ function hasRun({ container, lastEnd, restartCount }: ObservedPod): boolean {
   return lastEnd !== '' && !lastEnd.startsWith('ContainerStatusUnknown');
 }
 
-/** The status remembers the images, because a volume outlasts its pod and its workload. */
+/**
+ * The status remembers the images, because a volume outlasts its pod and its workload
+ * (StatefulSet).
+ */
 export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] {
   if (isInMemory(input.cluster)) return undefined;
   const present = input.state.members.flatMap((member) =>
@@ -111,8 +115,8 @@ export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] 
  *
  * If the tags do not tell whether the wanted image opens the data, a change of the manifest is
  * obeyed. A rollback instead assumes the worst, unless the member's own image refuses the data.
- * This holds for founders too: they may have restored a backup, or be serving clients while the
- * operator cannot reach them.
+ * This holds for the initial members of a cluster that has not formed too: they may have restored a
+ * backup, or be serving clients while the operator cannot reach them.
  */
 export function requiredImage(input: PlanInput, member: MemberState): string | undefined {
   const { cluster, state, requestedUpdate, settings } = input;
@@ -148,7 +152,10 @@ export function isUpdatedExceptImage(input: PlanInput, { name, workload }: Membe
   return hasTemplate(input.cluster, { template, templateHash: kept.templateHash }, workload);
 }
 
-/** Whether a restart would bring the member closer to the template, and keep its data. */
+/**
+ * Whether a restart would bring the member closer to the template (image, options and pod
+ * settings), and keep its data.
+ */
 export function isRestartDue(input: PlanInput, member: MemberState): boolean {
   const { workload, isUpdated } = member;
   if (workload?.isBeingDeleted !== false || isUpdated || isUpdatedExceptImage(input, member))

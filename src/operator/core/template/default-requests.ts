@@ -7,7 +7,7 @@ type Seen = Pick<StepInput, 'cluster'> & { readonly observed: Pick<Observed, 'wo
 /**
  * Returns the default resource requests of the members. A new cluster takes the operator's defaults
  * and keeps them, so that a change of that setting restarts no member. The status and the workloads
- * both record them, and either record is enough.
+ * (StatefulSets) both record them, and either record is enough.
  *
  * A resource that the namespace's policies govern gets no default. A policy that is added later
  * counts only once a pod is refused, because dropping a request needs a rolling restart.
@@ -40,7 +40,10 @@ export function dependsOnPolicies(seen: Seen): boolean {
   return isNew(seen) || (isRefused && Object.keys(recordedRequests(seen) ?? {}).length > 0);
 }
 
-/** A takeover is not new: its members get the resources of the old pods. */
+/**
+ * A cluster that takes over an existing etcd is not new: its members get the resources of that
+ * etcd's pods.
+ */
 function isNew({ cluster: { spec, status }, observed }: Seen): boolean {
   return observed.workloads.length === 0 && !status?.clusterID && !spec.bootstrap?.adopt;
 }

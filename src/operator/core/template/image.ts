@@ -69,8 +69,8 @@ export function askedImage(
 }
 
 /**
- * Returns the image that most workloads run; the first member breaks a tie. A cluster in
- * mid-rollout thus converges on one image.
+ * Returns the image that most workloads (StatefulSets) run; the first member breaks a tie. A
+ * cluster in mid-rollout thus converges on one image.
  */
 export function currentImage(
   workloads: readonly { readonly ordinal: number; readonly image: string }[],

@@ -23,7 +23,7 @@ export function desiredTemplate(input: StepInput, tls: TlsState): MemberTemplate
   const restartedAt = lastRestart(input);
   const defaultRequests = defaultRequestsOf(input);
   const { etcdOptions, podTemplate, storageSpec } = cluster.spec;
-  // A cluster whose workloads are all gone comes back with the image that it had.
+  // A cluster whose workloads (StatefulSets) are all gone comes back with the image that it had.
   const last =
     formedClusterId(cluster) === '' ? undefined : cluster.status?.lastGoodTemplate?.image;
   const present = currentImage(observed.workloads) ?? last;

@@ -16,7 +16,8 @@ import { lastGoodOf } from './last-good.ts';
  * Computes the next TLS stage of each port: `plain`, `both` or `tls`. A port changes in three steps
  * that keep all members connected: every member accepts both plain and TLS connections, the peer
  * URLs change, and then only the wanted kind is accepted. The stage is derived from the workloads
- * and the member list, so a restarted operator or a reverted spec continues from there.
+ * (StatefulSets) and the member list, so a restarted operator or a reverted spec continues from
+ * there.
  *
  * Where the spec asks for TLS, a port accepts plain connections only on evidence that it did so
  * until now: the members' pods, or the peer URLs in their data. Without evidence it is TLS only.
@@ -143,8 +144,8 @@ function stageOf(
 
 /**
  * With every workload gone, only the status remembers a stage. The status may be outdated or
- * missing, so it never opens a port to plain text. The exception is a takeover, where the status
- * describes the old members that are serving.
+ * missing, so it never opens a port to plain text. The exception is the takeover of an existing
+ * etcd, where the status describes that etcd's serving members.
  */
 function stageWithoutWorkloads(input: StepInput, port: TlsPort, goal: TlsStage): TlsStage {
   if (goal === 'both') return goal;

@@ -7,14 +7,15 @@ import { act, proceed, waitFor } from '../../core/step.ts';
 /**
  * Replaces a claim that never got a volume once the manifest names another storage class or
  * VolumeAttributesClass. Neither can change on such a claim, and it holds no data. The member's
- * workload is deleted first, because it records the claim's UID.
+ * workload (StatefulSet) is deleted first, because it records the claim's UID.
  */
 export const recreateUnprovisioned = phaseRequester(
   { kind: 'Repair', cause: 'StorageClass', rank: 'Bootstrap', phase: 'Stopping' },
   { order: 'Data', needs: ['disks'] },
   ({ cluster, state, nowMs }) => {
     const { storageClassName, volumeAttributesClassName } = cluster.spec.storageSpec;
-    // A pod on a dead node never ends, and a wait for it would hold up every other operation.
+    // A pod on a dead node never ends, and a wait for it would hold up every other change to the
+    // members.
     const member = state.members
       .filter(({ pod }) => !pod || !isStuckTerminating(pod, nowMs))
       .find(

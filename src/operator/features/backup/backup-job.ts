@@ -46,8 +46,8 @@ export function backupJob(
   source: BackupSource,
   schedules: readonly EtcdBackupSchedule[] = [],
 ): V1Job {
-  // The EtcdBackup's UID identifies the backup at the destination, so that a recreated Job finds
-  // what the first Job saved.
+  // The EtcdBackup's UID identifies the backup at the backup destination, so that a recreated Job
+  // finds what the first Job saved.
   const spec = jobSpec(withImpliedEncryption(backup, schedules), source, backup.metadata.uid);
   return { apiVersion: 'batch/v1', kind: 'Job', metadata: metadataFor(backup, source), spec };
 }

@@ -180,7 +180,10 @@ function withoutReport({ run, status }: EtcdBackup): BackupVerdict {
   return { phase: 'Completed', reason: run.verify ? 'Verified' : 'Saved', message };
 }
 
-/** Only the pod shows whether an unfinished Job is running or blocked. */
+/**
+ * The phase of a backup whose Job has not finished. Only the pod shows whether the Job is running
+ * or blocked.
+ */
 function unfinished(
   backup: EtcdBackup,
   pods: readonly V1Pod[],
@@ -292,7 +295,10 @@ function pruned(failure: Failure | undefined): BareCondition<'Pruned'> {
   return { type, status: 'True', reason: 'AsAsked', message: 'old backups were pruned' };
 }
 
-/** Returns undefined while the container has not terminated. */
+/**
+ * Returns the backup or the failure that a pod reports; undefined while its container has not
+ * terminated.
+ */
 function reportOf(pod: V1Pod): { backup?: ReportedBackup; failure?: Failure } | undefined {
   const ended = containerOf(pod)?.state?.terminated;
   const shortage = resourceKillReason(pod);

@@ -26,7 +26,7 @@ function emptyStartWarning({ cluster, observed, settings }: StepInput) {
   if (observed.backups === undefined) return undefined;
   const earlier = predecessorCopies(observed.backups, cluster.status?.clusterID ?? '');
   if (earlier.length === 0) return undefined;
-  // The warning names no revisions, because another cluster may still be writing to the
+  // The warning names no revisions, because another cluster may still be writing to the backup
   // destination. The suggested command prints them.
   const remedies = earlier.map(({ history: { clusterID, began }, flags }) => {
     const note = began === 'restored' ? ', which was itself restored' : '';
@@ -74,7 +74,7 @@ function newest(
     .at(-1);
 }
 
-/** Returns undefined if the cluster has no backups or schedules. */
+/** Returns the condition BackupReady; undefined if the cluster has no backups or schedules. */
 export function backupReady(
   cluster: EtcdCluster,
   observed: ObservedBackups | undefined,

@@ -5,7 +5,7 @@ import { destinationKey } from '../../resources/destination-access.ts';
 
 /**
  * The settings of a pod that writes backups. With `mayLackKey`, a pod that has no encryption keys
- * refuses to write to a destination whose backups are encrypted.
+ * refuses to write to a backup destination whose backups are encrypted.
  */
 export type WriterRun = BackupRun & { readonly mayLackKey?: boolean };
 

@@ -43,7 +43,8 @@ const readinessGates = [{ conditionType: 'etcd-ts.dev/never-ready' }];
 /**
  * Builds the Job of a trial restore, which restores a backup into a temporary folder. The Job has
  * the source, image, identity and network access of the founder: the member that will later restore
- * the backup for real. Returns undefined if the source is not a destination that a pod can reach.
+ * the backup for real. Returns undefined if the source is not a backup destination that a pod can
+ * reach.
  */
 export function trialJob(
   cluster: EtcdCluster,

@@ -73,8 +73,8 @@ const nameAndTime = oncePer(({ raw }: X509Certificate): (readonly [string, numbe
 });
 
 /**
- * This feature only reports, and no operation waits for it. Clients that are not at risk never
- * change the status.
+ * This feature only reports, and no change to the members waits for it. Clients that are not at
+ * risk never change the status.
  */
 export const clients: Feature = {
   reports: [report],

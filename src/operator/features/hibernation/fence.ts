@@ -24,7 +24,10 @@ export type Fences = {
    * is to stop it and keep its volume.
    */
   readonly granted: readonly string[];
-  /** Why the other names in `spec.fencedMembers` have no effect. Every pass checks them again. */
+  /**
+   * Why the other names in `spec.fencedMembers` have no effect. Every reconcile pass checks them
+   * again.
+   */
   readonly refusals: readonly string[];
 };
 
@@ -86,7 +89,10 @@ function lastKnownVoters({ cluster, state }: PlanInput): readonly string[] {
   return [...names];
 }
 
-/** The request stays while the member is stopped, so that no other operation touches the member. */
+/**
+ * Requests the stop of each fenced member. The request stays while the member is stopped, so that
+ * the operator does not restart or replace the member.
+ */
 export const fence = requester({}, (input) => {
   const { granted } = fencesOf(input);
   return input.state.members

@@ -76,7 +76,10 @@ export function nextDefragMs(input: PlanInput): number | undefined {
   return nextCronMs(schedule, nowMs);
 }
 
-/** Returns undefined if the status has no time for this schedule yet. */
+/**
+ * The time of the next scheduled defragmentation; undefined if the status has none for this
+ * schedule yet.
+ */
 function scheduledMs({ spec, status }: EtcdCluster): number | undefined {
   const { defragSchedule, nextDefragTime } = status?.maintenance ?? {};
   const isSame = defragSchedule === spec.maintenance?.defrag?.schedule;

@@ -69,9 +69,9 @@ export const restartBootstrap = phaseRequester(
 
 /**
  * Forms a new cluster: volumes first, then all members at once with state `new` and a common list.
- * The list is stored in the first workload, so a restarted operator reuses it even if the size has
- * changed. Once the cluster has formed this step never acts again; missing members are then
- * restored or replaced. Until a pod is ready, one pass may take many actions.
+ * The list is stored in the first workload (StatefulSet), so a restarted operator reuses it even if
+ * the size has changed. Once the cluster has formed this step never acts again; missing members are
+ * then restored or replaced. Until a pod is ready, one reconcile pass may take many actions.
  */
 export const bootstrapMembers = requester({ needs: ['unformed'] }, (input) => {
   const source = bootstrapSource(input.cluster);

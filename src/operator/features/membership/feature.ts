@@ -192,8 +192,8 @@ function endpointsOf({ cluster, settings, state }: PlanInput): ClientEndpoints {
 }
 
 /**
- * The member's URLs and workload name. The status records them, because they must outlive a deleted
- * workload.
+ * The member's URLs and the name of its workload (StatefulSet). The status records them, because
+ * they must outlive a deleted workload.
  */
 function identityStatus({ tls }: ClusterState, { identity, listed }: MemberState) {
   if (identity === undefined) return {};
@@ -204,8 +204,8 @@ function identityStatus({ tls }: ClusterState, { identity, listed }: MemberState
 }
 
 /**
- * The cause `Disk`, and `Data` for a damaged store, only inform people. The operator treats such a
- * member as unready.
+ * The cause `Disk`, and `Data` for a damaged store (database), only inform people. The operator
+ * treats such a member as unready.
  */
 function causeOf(member: MemberState): Pick<MemberStatus, 'cause'> {
   const { verdict, outage, report } = member;

@@ -38,7 +38,7 @@ export const ensureDisruptionBudget = subReconciler(
     if (isUnsure && hasBudget(input) && adopted.length <= cluster.spec.size) return proceed;
     // A healthy learner is about to vote, and the budget must be ready for that.
     const isGrowing = managedMembers(state).some((one) => one.isLearner && isHealthy(one));
-    // All founders vote, even if the size was lowered meanwhile.
+    // All initial members vote, even if the size was lowered meanwhile.
     const { length } = state.hasFormed ? voters(state) : observed.workloads;
     const count = Math.max(cluster.spec.size, length + Number(isGrowing), adopted.length);
     const budget = disruptionBudget(cluster, blocksDrains(input) ? 'all' : count);

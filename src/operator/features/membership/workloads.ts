@@ -22,7 +22,9 @@ import {
 } from '../../core/step.ts';
 import { retention } from '../storage/retention.ts';
 
-/** Keeps a workload for every member, and deletes the workload of a removed member. */
+/**
+ * Keeps a workload (StatefulSet) for every member, and deletes the workload of a removed member.
+ */
 
 /**
  * Recreates a deleted workload. A learner is skipped, because it gets its workload as it joins.
@@ -103,8 +105,8 @@ function planCleanup({ cluster, state, nowMs }: PlanInput): StepOutcome {
  */
 function release(cluster: EtcdCluster, volume: ObservedVolume, damage?: string): StepOutcome {
   const { spec, status } = cluster;
-  // A damaged store is kept: the finding may be our own bug, and the store may have records that
-  // the other members later turn out to lack.
+  // A damaged store (database) is kept: the finding may be our own bug, and the store may have
+  // records that the other members later turn out to lack.
   if (damage !== undefined && volume.state !== 'lost' && !isInMemory(cluster)) {
     const message = `the volume of ${volume.memberName} is kept until you delete it: ${damage}`;
     return act('RemovingMember', [

@@ -260,7 +260,8 @@ function volumeAlerts({ quota, used }: Series, { spec }: EtcdCluster) {
   const size = spec.storageSpec.volumeSizeRequest;
   // A tmpfs of size 0 has no limit.
   const limit = Math.floor(bytesOf(size) / volumeBytesFor(1)) || 'Inf';
-  // The operator sets a quota above the default only if the actual volume can hold the store twice.
+  // The operator sets a quota above the default only if the actual volume can hold the store
+  // (database) twice.
   const isLarger = hasOwnQuota(spec.etcdOptions) ? '' : ` unless ${quota} > ${defaultQuotaBytes}`;
   return {
     EtcdStoreOutgrowsVolume: {

@@ -22,7 +22,10 @@ export function deadlinesOf(input: StepInput, soFar: EtcdClusterStatus) {
   });
 }
 
-/** Only a schedule promises backups. A suspended schedule counts, because it may be forgotten. */
+/**
+ * When the next backup is overdue. Only a cluster with an EtcdBackupSchedule has such a time. A
+ * suspended schedule counts, because it may have been forgotten.
+ */
 function backupDueTime(
   { cluster, observed }: StepInput,
   soFar: EtcdClusterStatus,

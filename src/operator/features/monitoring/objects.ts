@@ -17,7 +17,7 @@ import { membersMonitorName } from './series.ts';
 export type MonitoringObject = {
   readonly kind: 'PodMonitor' | 'PrometheusRule' | 'ConfigMap';
   readonly name: string;
-  /** undefined if the object must not exist. */
+  /** The wanted content; undefined if the object must not exist. */
   readonly wanted: KubernetesObject | undefined;
 };
 

@@ -27,7 +27,10 @@ export type Endpoint =
 export type Flow = {
   readonly from: readonly Endpoint[];
   readonly to: Endpoint;
-  /** For a destination that is not ours, these are defaults. */
+  /**
+   * The ports of the flow. If the operator does not run the flow's target, such as an object store,
+   * they are only defaults.
+   */
   readonly ports: readonly number[];
   readonly protocols?: readonly string[];
   readonly purpose: string;

@@ -2,7 +2,10 @@ import type { Peer } from './policy-rules.ts';
 
 declare module '../../core/observed.ts' {
   interface Observed {
-    /** Undefined if the namespace's NetworkPolicies are not known. */
+    /**
+     * The NetworkPolicies of others that apply to the members; undefined if the namespace's
+     * policies are not known.
+     */
     readonly foreignPolicies?: readonly ForeignPolicy[] | undefined;
   }
 }

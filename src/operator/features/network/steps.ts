@@ -7,8 +7,8 @@ import { defaultPolicy, presentDefault, wantedDefault } from './default-policy.t
 import { networkPolicy, subjects } from './network-policy.ts';
 
 /**
- * The pause after a refusal. Each refusal causes an event and a failed pass, and an admission rule
- * seldom changes.
+ * The pause after a refusal. Each refusal causes an event and a failed reconcile pass, and an
+ * admission rule seldom changes.
  */
 const RETRY_MS = 300_000;
 

@@ -1,7 +1,7 @@
 /**
  * Reports members that run but do not find each other. This changes no decision. The cluster
- * becomes `Stalled` only at the deadline of the current operation, because slow DNS looks the same,
- * and must not fail `helm --wait`.
+ * becomes `Stalled` only at the deadline of the current change to the members, because slow DNS
+ * looks the same, and must not fail `helm --wait`.
  */
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { conditionIn, withRemedies } from '../../api/conditions.ts';
@@ -31,7 +31,10 @@ export const unreachablePeers: Reporter = (input, _, soFar) => {
   };
 };
 
-/** Undefined outside Kubernetes, and while anything else explains the missing leader. */
+/**
+ * Describes the members that cannot reach each other. Undefined outside Kubernetes, and while
+ * anything else explains the missing leader.
+ */
 export function peerProblem(input: PlanInput): string | undefined {
   const { settings, state } = input;
   if (settings.operatorNamespace === undefined || state.tls.advice !== '') return undefined;
@@ -40,7 +43,7 @@ export function peerProblem(input: PlanInput): string | undefined {
 
 function suggestion({ cluster, settings, state }: PlanInput): Suggestion {
   const { enabled, egress } = cluster.spec.networkPolicy ?? {};
-  // A takeover postpones spec.networkPolicy.
+  // `spec.networkPolicy` has no effect while an existing etcd is being taken over.
   const isOffered = !(enabled && egress) && !state.members.some(({ old }) => old);
   const action =
     `Allow ingress and egress between the members on port ${ports.peer}, and egress to DNS` +
@@ -48,7 +51,9 @@ function suggestion({ cluster, settings, state }: PlanInput): Suggestion {
   return { action, command: settings.advice.describe(cluster, 'networkpolicy') };
 }
 
-/** Enough voters are running to elect a leader, and none has one. */
+/**
+ * Describes the case in which enough voters are running to elect a leader, but none has a leader.
+ */
 function describeMajority(input: PlanInput): string | undefined {
   const { members, hasFormed, membership } = input.state;
   if (members.some(({ pod, report }) => pod?.isReady || report?.leader)) return undefined;
@@ -84,7 +89,9 @@ function describeMinority(input: PlanInput): string | undefined {
   return problems.join('; ') || undefined;
 }
 
-/** Whether its process has been running and unhealthy for a while, without a known cause. */
+/**
+ * Whether the member's process has been running and unhealthy for a while, without a known cause.
+ */
 function isWaiting({ nowMs }: PlanInput, { pod, verdict, report }: MemberState): boolean {
   if (pod?.container.state !== 'running' || pod.isBeingDeleted) return false;
   if (verdict.state === 'Healthy' || report?.isLoading) return false;

@@ -58,8 +58,8 @@ export function describeReleased(volumes: readonly V1PersistentVolume[]): string
 }
 
 /**
- * Several volumes may have had claims of the same name. The newest volume keeps the name, and the
- * others get a suffix.
+ * The command that lets the released volumes be claimed again. Several volumes may have had claims
+ * of the same name. The newest volume keeps the name, and the others get a suffix.
  */
 export function freeingCommand(
   volumes: readonly V1PersistentVolume[],

@@ -56,7 +56,10 @@ export function memberOfClaim(cluster: EtcdCluster, name = ''): string | undefin
   return maybeOrdinal(cluster, member) === undefined ? undefined : member;
 }
 
-/** Undefined if the cluster may start. */
+/**
+ * Plans the next step for volumes that may hold an earlier cluster's data. Undefined if the cluster
+ * may start.
+ */
 export function planStrayVolumes(cluster: EtcdCluster, found: StrayVolumes): StrayPlan | undefined {
   const { namespace, name } = cluster.metadata;
   const claims = found.claims.filter((claim) => mayHoldData(cluster, claim));
@@ -193,7 +196,10 @@ function isIgnoring({ metadata }: EtcdCluster): boolean {
   return metadata.annotations[annotationKeys.ignoreVolumes] === metadata.uid;
 }
 
-/** Undefined unless the annotation names existing claims that all belong to different members. */
+/**
+ * The claims that a person has chosen with the annotation `adopt-volumes`. Undefined unless it
+ * names existing claims that all belong to different members.
+ */
 function chosenAmong(cluster: EtcdCluster, claims: readonly Claim[]): readonly Claim[] | undefined {
   const { uid, annotations } = cluster.metadata;
   const [answered, list = ''] = (annotations[annotationKeys.adoptVolumes] ?? '').split(':');

@@ -39,7 +39,7 @@ export function parseContents(text: string | undefined): Contents | undefined {
   return reading.safeParse(maybeJson(text)).data;
 }
 
-/** Undefined until the claim has been read. */
+/** What the claim's volume holds; undefined until a Job has read it. */
 export function contentsOf({ metadata }: V1PersistentVolumeClaim): Contents | undefined {
   return parseContents(metadata?.annotations?.[annotationKeys.contents]);
 }

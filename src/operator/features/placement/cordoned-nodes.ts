@@ -132,7 +132,8 @@ export function cordonReport(input: PlanInput): Required<Pick<Report, 'warnings'
   if (!meetsPreconditions(input, 'quorum') || movesMembers(input))
     return { warnings: unmet, remedies: [] };
   const leaving = operationsIn(cluster.status).filter(({ kind }) => kind === 'Replace');
-  // A member that has been down for a while has the remedies of core/operations/remedy.ts.
+  // A member that has been down for a while gets its suggested commands from
+  // core/operations/remedy.ts.
   const tied = ownMembers(state).filter(
     (one) =>
       !one.isLearner &&

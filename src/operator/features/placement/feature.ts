@@ -82,7 +82,8 @@ function faultTolerant(input: PlanInput): BareCondition | undefined {
   if (observed.volumeAffinities === undefined) return undefined;
   const all = voters(state);
   const isPlaced = (one: MemberState): boolean =>
-    // A pod without its workload is about to end, and does not show what admission has added.
+    // A pod without its workload (StatefulSet) is about to end, and does not show what admission
+    // has added.
     one.workload !== undefined &&
     Boolean(one.pod?.nodeName) &&
     !one.pod?.isNodeGone &&
@@ -128,7 +129,7 @@ const transferLeaderOnCordon = subReconciler(
     };
     const { leader } = state;
     if (leader === undefined || !isOnCordonedNode(leader)) return proceed;
-    // A member that an operation is about to disrupt would only hand the leadership back.
+    // A member that the operator is about to restart or remove would only hand the leadership back.
     const named = operationsIn(cluster.status).map(({ member }) => member);
     const members = state.members.filter(
       (one) => one.isUpdated && !named.includes(one.name) && !isOnCordonedNode(one),

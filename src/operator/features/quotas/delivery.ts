@@ -28,8 +28,8 @@ import { deliveryOf } from '../tls/delivery.ts';
 import { declaredQuotas, quoted } from './usage.ts';
 
 /**
- * No operation waits for this step, and Ready stays true, because a member runs well without its
- * quotas.
+ * No change to the members waits for this step, and Ready stays true, because a member runs well
+ * without its quotas.
  */
 export const deliverQuotas = subReconciler({ isUnreported: true }, (input) => {
   if (input.observed.quotas?.configMap !== 'read') return proceed;
@@ -88,7 +88,7 @@ function promptKubelets(input: PlanInput): readonly Action[] {
   return stale.map((pod) => ({ kind: 'refresh-instance', ...podNamed(pod), atMs: nowMs }));
 }
 
-/** By then a kubelet has refreshed a mounted ConfigMap without being prompted. */
+/** The time within which a kubelet refreshes a mounted ConfigMap without being prompted. */
 export function syncMsOf({ settings }: StepInput): number {
   return settings.secretSyncMs ?? defaultWaits.secretSyncMs;
 }

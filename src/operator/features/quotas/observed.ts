@@ -2,7 +2,7 @@ import type { PrefixUsage } from '../../api/cluster/quotas.ts';
 
 declare module '../../core/observed.ts' {
   interface Observed {
-    /** Absent unless the spec or the status has quotas. */
+    /** The state of the key prefixes' quotas; absent unless the spec or the status has quotas. */
     readonly quotas?: ObservedQuotas | undefined;
   }
 }
@@ -16,7 +16,7 @@ export type ObservedQuotas = {
 
 export type MemberQuotas = {
   readonly name: string;
-  /** Undefined if the member's release does not support quotas. */
+  /** The usage of each prefix; undefined if the member's release does not support quotas. */
   readonly usages: readonly PrefixUsage[] | undefined;
   /** Why the member has refused the quota file and kept the last good file; '' if it has not. */
   readonly fileError: string;

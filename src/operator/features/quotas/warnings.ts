@@ -35,7 +35,10 @@ export function quotaWarnings(input: PlanInput): readonly Warning[] {
   ];
 }
 
-/** For `kubectl etcd diff`, which can warn of a full prefix only if the status has its usage. */
+/**
+ * Notes for `kubectl etcd diff` on prefixes whose usage the status lacks. That command cannot warn
+ * that such a prefix would be full.
+ */
 export function uncountedNotes(before: EtcdCluster, after: EtcdCluster): readonly string[] {
   const earlier = new Map(declaredQuotas(before).map((one) => [one.prefix, one]));
   const listed = before.status?.quotas?.prefixes ?? [];

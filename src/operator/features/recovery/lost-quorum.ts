@@ -24,8 +24,8 @@ export type LostQuorum = {
 };
 
 /**
- * Returns undefined while the quorum could still return. A silent member may have the longest log,
- * so every member that may have data must answer.
+ * Describes a permanently lost quorum. Returns undefined while the quorum could still return. A
+ * silent member may have the longest log, so every member that may have data must answer.
  */
 export function lostQuorumOf(state: ClusterState, cluster: EtcdCluster): LostQuorum | undefined {
   const found = assess(state, cluster);
@@ -40,7 +40,10 @@ export function unresponsiveMembers(
   return assess(state, cluster)?.silent ?? [];
 }
 
-/** Undefined unless the answering members show that the quorum is permanently lost. */
+/**
+ * Returns the lost quorum, and the members that may have data but do not answer. Undefined unless
+ * the answering members show that the quorum is permanently lost.
+ */
 function assess(state: ClusterState, cluster: EtcdCluster) {
   if (state.membership.kind !== 'local' || !state.hasFormed) return undefined;
   const voters = listedVoters(state, cluster).filter(
@@ -57,7 +60,8 @@ function assess(state: ClusterState, cluster: EtcdCluster) {
     (a, b) =>
       compareLogs(b.logEnd, a.logEnd) || Number(!b.member.damage) - Number(!a.member.damage),
   );
-  // An old member of a takeover shows only its commit index, and cannot be restarted alone.
+  // A member of an etcd that is being taken over shows only its commit index, and cannot be
+  // restarted alone.
   const best = living.find(({ member }) => !member.old);
   if (!best || living.some(({ member, logEnd }) => member.old && logEnd.index > best.logEnd.index))
     return undefined;
@@ -96,7 +100,8 @@ function mayCompleteQuorum(
     ({ entry }) => !recorded.some(({ id }) => id === entry.id.toString(16)),
   );
   const awaited = silent.filter((one) => !exitsAsRemoved(one));
-  // No learner is started without a quorum, so a learner without a workload cannot bring it back.
+  // No learner is started without a quorum, so a learner without a workload (StatefulSet) cannot
+  // bring it back.
   const joined = awaited.filter(
     (one) => one.entry?.isLearner !== false && (one.workload ?? one.old),
   );
@@ -127,7 +132,8 @@ function exitsAsRemoved({ pod, verdict }: MemberState): boolean {
 }
 
 /**
- * Returns undefined if the member is silent or still follows a leader, because its log may change.
+ * The last entry of the member's log. Undefined if the member does not answer or still follows a
+ * leader, because its log may then change.
  */
 function logEndOf({ report, logEnd, old }: MemberState): LogEnd | undefined {
   if (report === undefined || report.leader !== 0n) return undefined;

@@ -52,20 +52,22 @@ export const deleteExpiredVolume = subReconciler(
 
 /**
  * Returns a reason if a voter keeps crashing while all other voters are healthy on the same
- * template. The cause is then its data, volume or node, and the other voters hold all its data.
+ * template (image, options and pod settings). The cause is then its data, volume or node, and the
+ * other voters hold all its data.
  */
 function lastingCrashOf({ state, nowMs }: PlanInput, member: MemberState): string | undefined {
   const { pod, workload, isLearner, isUpdated, verdict, report, old } = member;
   const isRepairable = verdict.cause === 'Crash' || verdict.cause === 'Volume';
   if (!isRepairable || !pod || report || isLearner || !(old ?? isUpdated)) return undefined;
-  // While a takeover is being undone, a pod of the old StatefulSet that crashes on fresh data would
-  // be removed and added again without end.
+  // While the takeover of an existing etcd StatefulSet is being undone, a pod of that StatefulSet
+  // that crashes on fresh data would be removed and added again without end.
   if (old && state.takeover === 'GivingBack') return undefined;
   // A pod that is about to be restarted, such as for a larger volume, says nothing about the next
   // pod.
   if (!old && (!workload || awaitsRestart(pod, workload))) return undefined;
   const others = voters(state).filter((one) => one !== member);
-  // The old members of a takeover say nothing about our template.
+  // The members of an etcd that is being taken over do not run our template, and so say nothing
+  // about it.
   const alike = others.filter((one) => !one.old);
   const isProven = old ?? (alike.length > 0 && alike.every((one) => one.isUpdated));
   const isAlone = isProven && others.length > 1 && healthyCount(others) === others.length;

@@ -17,7 +17,8 @@ import { recoveryOf } from './recovery.ts';
  * Recovers a permanently lost quorum once that is confirmed. All other members stop, their volumes
  * are retained unchanged, and the survivor restarts as the only member; scaling then adds new
  * members. This order ensures that no old member runs beside the new cluster, even after a crash.
- * The status says `Recovering` before the first action, and each pass resumes from what it sees.
+ * The status says `Recovering` before the first action, and each reconcile pass resumes from what
+ * it sees.
  */
 export const recoverQuorum = phaseRequester(
   { kind: 'Recover', cause: 'QuorumLost', phase: 'Starting' },

@@ -18,13 +18,16 @@ import { type LostQuorum, lostQuorumOf } from './lost-quorum.ts';
 export type Recovery = {
   readonly loss: QuorumLossStatus;
   /**
-   * Whether this pass observed the loss. Otherwise it comes from the status, while the other
-   * members stop or the survivor restarts.
+   * Whether this reconcile pass observed the loss. Otherwise it comes from the status, while the
+   * other members stop or the survivor restarts.
    */
   readonly isCertain: boolean;
 };
 
-/** Returns undefined as long as the quorum may come back by itself. */
+/**
+ * Returns the loss of the quorum and the state of its recovery; undefined as long as the quorum may
+ * come back by itself.
+ */
 export function recoveryOf(input: PlanInput): Recovery | undefined {
   const { cluster, state, nowMs } = input;
   // A cluster that a restore is replacing no longer needs a quorum.

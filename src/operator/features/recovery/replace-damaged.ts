@@ -59,8 +59,8 @@ export const replaceDamaged = requester({ order: 'Data', needs: ['quorum'] }, (i
 
 function replaceVoter(input: PlanInput, member: MemberState, why: string): OperationRequest {
   const { cluster, state } = input;
-  // This rank is more urgent than the first restart of an update (the canary) and than a takeover,
-  // which would otherwise wait for this member's health.
+  // This rank is more urgent than the first restart of an update (the canary) and than the takeover
+  // of an existing etcd, which would otherwise wait for this member's health.
   const exchange = { kind: 'Replace', cause, rank: 'Rebuild' } as const;
   const hasSuccessor = !isMoving(state.takeover) && ownMembers(state).length > cluster.spec.size;
   const held = hasSuccessor
@@ -99,7 +99,10 @@ function heldForOthers({ state }: PlanInput, member: MemberState): OperationRequ
   return message ? waiting(member, blockedBy('ReplacingMember', message)) : undefined;
 }
 
-/** Undefined unless so many members were damaged that a person should look first. */
+/**
+ * Holds a replacement back if so many members were damaged that a person should look first.
+ * Otherwise returns undefined.
+ */
 export function heldForRepeats(
   input: PlanInput,
   member: MemberState,

@@ -174,7 +174,8 @@ export const replica: Feature = {
   requests: [promote, refuseForReplica],
   blocker: { plan: failedSeed },
   reports: [report],
-  // No stream reports a failing follower, or writes at the former source, so the cluster is polled.
+  // No event tells the operator of a failing follower, or of writes at the former source, so the
+  // cluster is polled.
   polls: ({ observed }) => observed.follower !== undefined,
   io: replicaIo,
 };

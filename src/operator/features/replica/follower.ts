@@ -55,7 +55,8 @@ export function followerPlan(input: PlanInput): FollowerPlan | undefined {
   const { client = '', members = [], secret } = ownEndpoints(cluster);
   if (client === '' || formedClusterId(cluster) === '') return undefined;
   const { name, key } = rootSecret(cluster);
-  // A new template reaches the follower last, so that a bad template does not stop the copying.
+  // A new template (image, options and pod settings) reaches the follower last, so that a bad
+  // template does not stop the copying.
   const { image, podTemplate } =
     (isRollingOut(cluster.status?.update) && lastGoodOf(cluster)) || state.template;
   return {

@@ -29,7 +29,9 @@ declare module '../../core/action.ts' {
 
 declare module '../../core/observed.ts' {
   interface Observed {
-    /** Absent unless the cluster may be a replica, and a member has answered. */
+    /**
+     * The cluster's role. Absent unless the cluster may be a replica, and a member has answered.
+     */
     readonly role?: ObservedRole | undefined;
     readonly follower?: ObservedFollower | undefined;
   }
@@ -42,7 +44,7 @@ export type ObservedRole = {
   /** Whether a quorum has confirmed it. Otherwise it may be outdated. */
   readonly isConfirmed: boolean;
   readonly revision: number;
-  /** Undefined in a cluster that was never a replica. */
+  /** The state of the replication; undefined in a cluster that was never a replica. */
   readonly record: ReplicaRecord | undefined;
 };
 
@@ -66,7 +68,7 @@ export type ReplicaRecord = {
    * unknown.
    */
   readonly changedUsers: string | undefined;
-  /** Those differences in words. */
+  /** The differences between the replica's and the source's users, in words. */
   readonly usersLeft?: string;
   readonly verified?: { readonly revision: number; readonly atMs: number } | undefined;
   readonly unverified: string;

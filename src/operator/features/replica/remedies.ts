@@ -27,7 +27,8 @@ const mayBeAhead = ['OtherHistory', 'OtherCluster'];
 export function stopRemedies(input: PlanInput, reason: string): readonly Suggestion[] {
   const { cluster, settings } = input;
   const promote = { clusterID: formedClusterId(cluster), force: true };
-  // Both commands need the cluster ID. With adopted volumes, it is recorded only a pass later.
+  // Both commands need the cluster ID. With adopted volumes, it is recorded only a reconcile pass
+  // later.
   if (promote.clusterID === '') return [];
   const { action, command } = reseedRemedy(input, 'its data');
   const when = Object.hasOwn(reseedConditions, reason) ? `, ${reseedConditions[reason]}` : '';

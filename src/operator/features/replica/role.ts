@@ -8,7 +8,10 @@ import { formedClusterId } from '../../core/active-restore.ts';
 import type { PlanInput } from '../../core/step.ts';
 import type { ObservedRole } from './observed.ts';
 
-/** The cluster ID that this pass writes to the status; '' while the cluster has not formed. */
+/**
+ * The cluster ID that this reconcile pass writes to the status; '' while the cluster has not
+ * formed.
+ */
 export function currentClusterId({ cluster, state }: PlanInput): string {
   return formedClusterId(cluster) || (state.hasFormed && state.clusterId?.toString(16)) || '';
 }

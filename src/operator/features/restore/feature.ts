@@ -97,7 +97,9 @@ function restoreWarnings({ cluster, observed }: PlanInput): readonly Warning[] {
   return [...kept, ...warn('RestoreForOtherCluster', message)];
 }
 
-/** Warns once about a failed trial restore, unless the pass's outcome already reports it. */
+/**
+ * Warns once about a failed trial restore, unless the reconcile pass's outcome already reports it.
+ */
 function restoreNotices(plan: PlanInput, outcome: StepOutcome): readonly Action[] {
   const message = trialOf(plan)?.state === 'failed' ? restoreBlocker(plan) : undefined;
   const isReported = outcome.then === 'fail' && outcome.message === message;

@@ -5,8 +5,8 @@ import type { StepInput } from '../../core/step.ts';
 import { destinationKey } from '../../resources/destination-access.ts';
 
 /**
- * Resolves each `backupRef` in the cluster's spec to a destination and a name. A restore also gets
- * the pod settings with which its backup ran.
+ * Resolves each `backupRef` in the cluster's spec to a backup destination and a name. A restore
+ * also gets the pod settings with which its backup ran.
  */
 export function withNamedBackups(input: StepInput): StepInput {
   const { spec, status } = input.cluster;

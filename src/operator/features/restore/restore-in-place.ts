@@ -84,7 +84,9 @@ function setAside(volumes: readonly ObservedVolume[], clusterId: string): readon
   return volumes.map((one) => ({ kind: 'set-volume-aside', ...volumeNamed(one), clusterId }));
 }
 
-/** Returns undefined once the workloads and their processes are gone. */
+/**
+ * Deletes the workloads, and waits for their processes to end. Returns undefined once all are gone.
+ */
 function stop(
   { state, nowMs }: PlanInput,
   workloads: readonly ObservedWorkload[],

@@ -1,7 +1,8 @@
 /**
  * Notices a cluster whose revision has gone back, as when its volumes were reverted to snapshots.
  * It has lost writes, and its clients may hold revisions that it would use again. The status
- * records the drop first, and a later pass raises the revision, so no crash loses the warning.
+ * records the drop first, and a later reconcile pass raises the revision, so no crash loses the
+ * warning.
  */
 
 import { revisionBump } from '../../../base/revision-bump.ts';

@@ -69,7 +69,7 @@ export const awaitTrial = requester({ order: 'Trial', notDuring: 'Restoring' }, 
   const { cluster, settings } = input;
   const restore = requestedRestore(cluster);
   if (restore === undefined) return [];
-  // The refusal of the image is reported elsewhere, with its remedy.
+  // An image that is too old for a replica cluster is reported by features/replica/refusals.ts.
   if (isReseedRefused(input)) return [];
   const blocker = restoreBlocker(input);
   const trial = trialOf(input);

@@ -208,8 +208,9 @@ function awaitRestart(
 }
 
 /**
- * Switches a workload back to OnDelete once its pod runs the template. Otherwise `kubectl rollout
- * restart` would stop all members at once. With OnDelete it only marks them as outdated.
+ * Switches a member's StatefulSet back to OnDelete once its pod runs the template. Otherwise
+ * `kubectl rollout restart` would stop all members at once. With OnDelete it only marks them as
+ * outdated.
  */
 export const holdRestarts = subReconciler({ needs: ['quorum'], goesFirst: true }, (input) => {
   const actions = ownMembers(input.state).flatMap(({ workload, pod }) => {

@@ -7,8 +7,8 @@ import { loweredRequest, volumeGrowth } from '../../core/template/volume-growth.
 
 /**
  * Expands existing claims to the wanted size (volume-growth.ts), one per pass. That needs no
- * quorum, because a full disk may be why the quorum is lost. Every pass retries a refused request,
- * because the class or a quota may have changed.
+ * quorum, because a full disk may be why the quorum is lost. Every reconcile pass retries a refused
+ * request, because the class or a quota may have changed.
  */
 export const expandVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { volumeSizeRequest } = input.cluster.spec.storageSpec;

@@ -7,7 +7,7 @@ import { act, subReconciler } from '../../core/step.ts';
  * such pods are created with a scheduling gate. The first pod is recorded on the workload, and then
  * its gate is removed. Any later pod has an empty disk, so it stays gated, and its member is
  * replaced. An operator that crashes between the two actions finds the record and removes the gate
- * in its next pass.
+ * in its next reconcile pass.
  */
 export const trackVolumes = subReconciler({ order: 'Pods', goesFirst: true }, (input) => {
   const { cluster, observed, state } = input;

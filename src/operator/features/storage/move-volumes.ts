@@ -69,8 +69,8 @@ export const moveVolumes = requester({ order: 'Volumes', needs: ['quorum', 'disk
   const member = leavingMember(input);
   if (!member) return [];
   const isBegun = member.volume?.id === input.cluster.status?.storage?.moving;
-  // A full store refuses all writes, and its volumes may be of a class that cannot grow. That move
-  // does not wait for a maintenance window.
+  // A full store (database) refuses all writes, and its volumes may be of a class that cannot grow.
+  // That move does not wait for a maintenance window.
   const isLarger =
     bytesOf(volumeGrowth(input.cluster, input.state).size) >
     bytesOf(member.volume?.sizeRequest ?? '0');

@@ -3,7 +3,10 @@ import type { ResizeFailure } from '../../core/observed/storage.ts';
 import { firstBy, hasQuorum, isHealthy, keptMembers, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 
-/** Twice the longest pause between the retries of Kubernetes' resizer. */
+/**
+ * How long the suggested command waits for the expansion: twice the longest pause between the
+ * retries of Kubernetes' resizer.
+ */
 const expansionTimeout = '10m';
 
 /**

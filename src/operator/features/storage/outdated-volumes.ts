@@ -37,7 +37,10 @@ export function sourceToCompare(
   return source && takesLatest(source) ? source : undefined;
 }
 
-/** Undefined if the kept volumes may be adopted. */
+/**
+ * Waits for the comparison with the backups, and then for a person's choice if one is needed.
+ * Undefined if the kept volumes may be adopted.
+ */
 export function awaitChoice({ cluster, observed }: StepInput): StepOutcome | undefined {
   const { keptData, keptVolumes } = observed;
   if (keptData === undefined || keptData.kind === 'unknown') return undefined;

@@ -1,3 +1,9 @@
+/**
+ * The takeover: `spec.bootstrap.adopt` migrates an etcd that another StatefulSet runs to the
+ * operator, without an outage. That StatefulSet's members are the old members. The operator adds
+ * new members, and then removes the old members one by one.
+ */
+
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import { warn } from '../../api/cluster/warnings.ts';
 import { type BareCondition, type Cause, isoSeconds, withRemedies } from '../../api/conditions.ts';
@@ -84,7 +90,9 @@ function planOldObjects(input: PlanInput): StepOutcome {
   return outcomes.find(({ then }) => then === 'act') ?? awaitAnchor(input);
 }
 
-/** Waits for the next pass, in which the status that is about to be written takes effect. */
+/**
+ * Waits for the next reconcile pass, in which the status that is about to be written takes effect.
+ */
 function recording(reason: Reason, message: string): StepOutcome {
   return waitFor(reason, message, reconcileLimits.recordWaitMs);
 }
@@ -123,8 +131,8 @@ const awaitTakeover = phaseRequester(
 
 /**
  * Replaces the members of a small cluster once the takeover is finished. The members then need
- * other flags, which stop pinning the cluster version and close the peer port to the old members. A
- * cluster of fewer than three members cannot tolerate a restart.
+ * other flags, without those that pin the cluster version and admit the old members' certificates.
+ * A cluster of fewer than three members cannot tolerate a restart.
  */
 const releaseClusterVersion = requester(
   { order: 'Leaving', needs: ['takenOver', 'quorum'] },
@@ -296,9 +304,9 @@ function withoutMembers({ reason, message }: Cause): readonly BareCondition[] {
 }
 
 /**
- * Returns the template that the members run, to be recorded as the first `lastGoodTemplate`. The
- * spec is not used: if it was changed while members moved, it has never run, and its rollout needs
- * something to roll back to.
+ * Returns the template (image, options and pod settings) that the members run, to be recorded as
+ * the first `lastGoodTemplate`. The spec is not used: if it was changed while members moved, it has
+ * never run, and its rollout needs something to roll back to.
  */
 function runningTemplate({ state }: PlanInput): EtcdClusterStatus['lastGoodTemplate'] {
   const { template, templateHash: hash = '' } = state.leader?.workload ?? {};

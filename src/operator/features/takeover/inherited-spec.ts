@@ -1,3 +1,9 @@
+/**
+ * Derives a cluster's spec during and after a takeover, which migrates an existing etcd StatefulSet
+ * to the operator. The source is the record of that StatefulSet, and its members are the old
+ * members.
+ */
+
 import { bytesOf } from '../../../base/text/quantity.ts';
 import { compactionOptions } from '../../api/cluster/maintenance.ts';
 import type { Phase, Source, TakeoverStatus } from '../../api/cluster/takeover.ts';

@@ -63,7 +63,7 @@ const selectorMs = 5_000;
 
 /** A change that has failed for this long needs a person. */
 const failingMsMax = 60_000;
-/** A backup of a large store takes longer than a change of members. */
+/** A backup of a large store (database) takes longer than a change of members. */
 const backupMsMax = 3_600_000;
 
 type Move = Omit<OperationRequest, 'kind' | 'cause'>;

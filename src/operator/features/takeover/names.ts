@@ -1,3 +1,8 @@
+/**
+ * The names that a takeover uses. A takeover migrates an existing etcd StatefulSet, the old
+ * StatefulSet, to the operator.
+ */
+
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 

@@ -1,3 +1,8 @@
+/**
+ * What a takeover observes, and its actions. A takeover migrates an existing etcd StatefulSet to
+ * the operator. The old objects are that StatefulSet and its pods, claims and Services.
+ */
+
 import type {
   KubernetesObject,
   V1EndpointSlice,
@@ -18,7 +23,7 @@ declare module '../../core/action.ts' {
 
 declare module '../../core/observed.ts' {
   interface Observed {
-    /** Absent without `spec.bootstrap.adopt`. */
+    /** The old objects; absent unless the spec has `bootstrap.adopt`. */
     readonly takeover?: ObservedTakeover | undefined;
     /** The pods of the old StatefulSet. */
     readonly oldPods?: readonly ObservedPod[] | undefined;
@@ -45,8 +50,8 @@ type WrittenSpec = {
 /** The old objects, read from the API server before the members are asked. */
 export type ObservedTakeover = {
   /**
-   * Why the objects could not be read. The other fields are then those of an earlier pass, or
-   * empty.
+   * Why the objects could not be read. The other fields are then those of an earlier reconcile
+   * pass, or empty.
    */
   readonly problem?: string | undefined;
   /** The EtcdCluster as it is stored. */

@@ -86,7 +86,10 @@ export function findLogin(search: CredentialSearch): Source['login'] {
   return certificate && key && { certificate, key };
 }
 
-/** Undefined for a plain port, and for a port whose certificates prevent the takeover. */
+/**
+ * Finds the TLS settings of one port. Undefined for a plain port, and for a port whose certificates
+ * prevent the takeover.
+ */
 export function findPort(
   search: CredentialSearch,
   port: TlsPort,

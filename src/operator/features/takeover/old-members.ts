@@ -85,7 +85,7 @@ export function withClaims({ cluster, source, old, state }: Progress): Source {
 
 /**
  * A removed member's pod may join again through its chart's start script, on a new claim, between
- * two passes.
+ * two reconcile passes.
  */
 function hasRejoined({ status }: EtcdCluster, name: string, id: bigint | undefined): boolean {
   const recorded = status?.members.find((one) => one.name === name)?.id;

@@ -93,7 +93,7 @@ function shutdown(progress: Progress): Changes {
 /**
  * Removes the `retained` label from a claim once its member has left. A person sets that label to
  * give up one member, and only that one. Bitnami's script then adds another member on the same
- * claim, perhaps between two passes, and that member must not be removed as well.
+ * claim, perhaps between two reconcile passes, and that member must not be removed as well.
  */
 export function removeUsedLabels({ cluster, state, old }: Progress): Changes {
   const patch = { metadata: { labels: { [labelKeys.retained]: null } } };

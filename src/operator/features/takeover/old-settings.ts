@@ -12,7 +12,10 @@ export type Contents = Readonly<Record<'secrets' | 'configMaps', ReadonlyMap<str
 
 export type OldSettings = {
   readonly container: V1Container;
-  /** By flag name; `ETCD_DATA_DIR` is `data-dir`. */
+  /**
+   * The settings, by flag name. A variable counts under its flag's name: `ETCD_DATA_DIR` is
+   * `data-dir`.
+   */
   readonly flags: ReadonlyMap<string, string>;
   /** Where a setting comes from, if that is a Secret. */
   readonly secretOf: (flag: string) => SecretKey | undefined;

@@ -207,7 +207,10 @@ export function votersKey(state: ClusterState): string {
     .join();
 }
 
-/** How the stores of the present voters differ: '' if not at all, undefined if not compared. */
+/**
+ * How the stores (databases) of the present voters differ: '' if not at all, undefined if not
+ * compared.
+ */
 export function storeMismatchOf({ phase, old, source, seen, state }: Progress): string | undefined {
   // An old member that never left has the original data. If the others differ from it, that is a
   // reason to give the cluster back, and must not prevent it.

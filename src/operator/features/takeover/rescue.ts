@@ -48,7 +48,10 @@ export function rescueReport(input: PlanInput, source: Source, soFar: EtcdCluste
   return { remedies: remediesFor({ reason, message }, ...rescueSteps(input, source, false)) };
 }
 
-/** Enough for pods to restart, and for survivors to show their logs. */
+/**
+ * The delay before the steps are reported. It is enough for pods to restart, and for surviving
+ * members to report their logs.
+ */
 const patienceMs = 60_000;
 
 /**
@@ -107,8 +110,8 @@ function rescueSteps(
 }
 
 /**
- * This reads the stored manifest, because the pass does not see `spec.restore` before the takeover
- * is finished.
+ * This reads the stored manifest, because the reconcile pass does not see `spec.restore` before the
+ * takeover is finished.
  */
 function isRestoreAsked({ cluster, observed }: PlanInput): boolean {
   const replaces = observed.takeover?.stored?.spec?.restore?.replaces;

@@ -1,3 +1,8 @@
+/**
+ * The commands that the status suggests in each phase of a takeover, which migrates an existing
+ * etcd StatefulSet to the operator.
+ */
+
 import { inShell } from '../../../base/text/in-shell.ts';
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';

@@ -107,7 +107,7 @@ export function planPort(port: PortTlsFields, nowMs: number): PortPlan {
   };
 }
 
-/** Undefined if no CA is changing. */
+/** Returns the next step of a CA's rotation, and when it is due; undefined if no CA is changing. */
 function rotationOf(
   { caBundle, settleMs, secretSyncMs, awaited }: PortTlsFields,
   states: readonly State[],

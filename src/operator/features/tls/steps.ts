@@ -113,7 +113,7 @@ export const awaitCertificates = phaseRequester(
   },
 );
 
-/** Undefined if the cluster wants no TLS. */
+/** Plans the cluster's certificates; undefined if the cluster wants no TLS. */
 export const certificatesOf = oncePer((input: PlanInput) => {
   const { cluster, observed, nowMs, settings } = input;
   if (securedPorts(cluster).length === 0 || observed.tls === undefined) return undefined;

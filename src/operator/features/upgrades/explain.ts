@@ -91,8 +91,8 @@ export function blockedByData(
 }
 
 /**
- * Whether the API server refuses the template that the rollback returns to, as it may under a newer
- * policy.
+ * Whether the API server refuses the template (image, options and pod settings) that the rollback
+ * returns to, as it may under a newer policy.
  */
 function isRefusedOldTemplate(input: PlanInput, member: MemberState): boolean {
   const { name, workload, isUpdated } = member;

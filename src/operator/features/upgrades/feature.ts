@@ -43,8 +43,9 @@ const report: Reporter = (input, outcome, soFar) => {
     status: {
       dataImages,
       update,
-      // A template is recorded as good only after the first updated member (the canary) has been
-      // healthy for the canary time, even in a cluster of one member.
+      // A template (image, options and pod settings) is recorded as good only after the first
+      // updated member (the canary) has been healthy for the canary time, even in a cluster of one
+      // member.
       lastGoodTemplate: cluster.status?.lastGoodTemplate,
       ...(requestedUpdate?.isHeld && { updatedMembers: 0 }),
     },

@@ -103,12 +103,15 @@ export function startWaitReason(input: PlanInput): string | undefined {
   const isServing = (staysUp || !cluster.spec.hibernate) && meetsPreconditions(input, 'quorum');
   if (mayRestoreQuorum(input))
     return 'a backup, which needs a quorum: keep the old image, or remove spec.updateStrategy.backup';
-  // A full store refuses all writes, so its new quota waits for no window.
+  // A full store (database) refuses all writes, so its new quota waits for no window.
   const isUrgent = input.requestedUpdate?.isNewQuota === true && isOutOfSpace(state);
   return (isUrgent ? undefined : windowWait(input)) ?? (isServing ? absent?.name : 'a quorum');
 }
 
-/** Undefined if the schedule that the spec names does not exist. */
+/**
+ * Where the backup before an update goes: the name of a schedule, or a folder for `etcd-ts up`.
+ * Undefined if the schedule that the spec names does not exist.
+ */
 export function backupTargetOf({ cluster, observed }: PlanInput): string | undefined {
   const { scheduleRef, path } = cluster.spec.updateStrategy?.backup ?? {};
   const isThere = observed.backups?.schedules.some(({ metadata }) => metadata.name === scheduleRef);

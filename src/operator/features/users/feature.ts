@@ -85,7 +85,7 @@ export const changeUsers = subReconciler({ needs: ['quorum'] }, (input) => {
   return act('ChangingAccess', [accessAction(change), notice]);
 });
 
-/** The operator knows at most four passwords, and each pass tries one of them. */
+/** The operator knows at most four passwords, and each reconcile pass tries one of them. */
 const LOGINS_MS = 30_000;
 
 /** Brings the next pass forward while a password is left to try. */

@@ -23,8 +23,8 @@ import type { StepInput } from '../../core/step.ts';
 export function withPublicReports(input: StepInput): StepInput {
   const { observed, cluster } = input;
   const guarded = observed.views.flatMap((view) => (view.kind === 'public' ? [view.report] : []));
-  // In the pass that enables authentication, some members may have answered just before, and so
-  // have reported their term.
+  // In the reconcile pass that enables authentication, some members may have answered just before,
+  // and so have reported their term.
   const reports = reportsIn(observed);
   const { term, leaderId } = leaderOf(reports);
   const leader =
@@ -121,7 +121,8 @@ function knownMembers(input: StepInput): readonly ListedMember[] {
   // During a restore, the recorded members belong to the old cluster but have the same names.
   const isRestoring = activeRestore(cluster) !== undefined && successors.length > 0;
   const recorded = isRestoring ? [] : (cluster.status?.members ?? []);
-  // An initial member of a new cluster votes from the start, even if it has no workload yet.
+  // An initial member of a new cluster votes from the start, even if it has no workload
+  // (StatefulSet) yet.
   const founders = observed.workloads.flatMap(({ bootstrap }) =>
     bootstrap.initialClusterState === 'new' ? bootstrap.initialCluster : [],
   );

@@ -97,8 +97,8 @@ export async function podRefusalOf(
 }
 
 /**
- * Adds the reasons why a workload has no pod, a claim has no volume or is not expanded, or a mount
- * fails.
+ * Adds the reasons why a workload (StatefulSet) has no pod, a claim has no volume or is not
+ * expanded, or a mount fails.
  */
 export async function withRefusals(
   client: ApiVerbs<'list'>,

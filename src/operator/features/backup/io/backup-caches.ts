@@ -59,7 +59,7 @@ export class BackupCaches {
     return [...this.#informers.keys()].filter((kind) => this.of(kind)?.isEvicted(namespace));
   }
 
-  /** Undefined for a kind that is not watched. */
+  /** The cache of one kind; undefined if that kind is not watched. */
   of(resource: Resource): ObjectCache<KubernetesObject> | undefined {
     return this.#informers.get(resource)?.cache;
   }

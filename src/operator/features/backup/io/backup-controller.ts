@@ -24,7 +24,7 @@ export type BackupControllerOptions = Omit<BackupDependencies, 'objects'> &
     readonly onCluster: (key: string) => void;
   };
 
-/** A pass is a few calls to the API server; the work itself is done by Jobs. */
+/** A reconcile pass is a few calls to the API server; the work itself is done by Jobs. */
 const WORKERS = { workersMax: 8, perNamespaceMax: 2 };
 /** The retry delay while the caches are incomplete. */
 const UNKNOWN_MS = 1_000;

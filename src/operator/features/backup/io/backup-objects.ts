@@ -21,7 +21,7 @@ import type { BackupCaches } from './backup-caches.ts';
 
 /**
  * The objects of one namespace's backups. Every write needs the lease, and its result reaches the
- * caches, so that the next pass sees it.
+ * caches, so that the next reconcile pass sees it.
  */
 export class BackupObjects {
   readonly client: NamespacedClient;

@@ -28,7 +28,7 @@ export type BackupDependencies = {
   readonly clusterOf: (key: string) => EtcdCluster | undefined;
   /** Returns the image for the cluster's backup pods. */
   readonly imageOf: (cluster: EtcdCluster) => string;
-  /** Fetches the report of a stream's pod; by default over HTTP. */
+  /** Fetches the report of the pod of a continuous backup; by default over HTTP. */
   readonly readReport?: (address: string, port: number) => Promise<StreamReport>;
 };
 
@@ -45,7 +45,7 @@ export const madeByJobKey = 'etcd-ts.dev/made-by-job';
 /**
  * Drives one EtcdBackup: a Job of the same name does the work, and its termination message becomes
  * the status. The fixed name makes it safe for the operator to die at any point. Resolves to the
- * delay before the next pass; undefined means wait for a change.
+ * delay before the next reconcile pass; undefined means wait for a change.
  */
 export async function reconcileBackup(
   deps: BackupDependencies,

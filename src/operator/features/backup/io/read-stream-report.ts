@@ -3,7 +3,7 @@ import { hostPortText } from '../../../../base/net/proxy.ts';
 import { parseStreamReport, type StreamReport } from '../../../../base/reports/stream-report.ts';
 
 const TIMEOUT_MS = 3_000;
-/** Several times the size of a full report. */
+/** The limit for the response, which is several times the size of a full report. */
 const REPORT_BYTES_MAX = 64 * 1024;
 
 /** Fetches the report of a running `etcd-ts backup stream`, the process of a continuous backup. */

@@ -26,7 +26,7 @@ export class Failovers {
   readonly #clock: Clock;
   readonly #streams: () => readonly ObservedStream[];
   #awaited: Pick<FailoverRecord, 'leader' | 'term' | 'atMs'> | undefined;
-  /** Oldest first. */
+  /** The recent attempts, oldest first. */
   records: readonly FailoverRecord[] = [];
   isUnderWay = false;
 
@@ -35,7 +35,10 @@ export class Failovers {
     this.#streams = streams;
   }
 
-  /** Whether the leader may be dead or silent; only then is the cluster checked between passes. */
+  /**
+   * Whether the leader may be dead or silent; only then is the cluster checked between reconcile
+   * passes.
+   */
   get isSuspicious(): boolean {
     const nowMs = this.#clock.wallMs();
     return this.#streams().some(({ state, last }) => {

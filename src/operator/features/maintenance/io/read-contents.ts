@@ -25,7 +25,7 @@ export async function readContents(
 
 /**
  * The members with a quorum, the leader first. On any other member a login would only delay the
- * pass.
+ * reconcile pass.
  */
 export function servingNames({ views }: Observed): readonly string[] {
   return views

@@ -37,7 +37,7 @@ export function maintenanceIo(context: Context): FeatureIo {
   const { fleet, log, named, members, onChange } = context;
   const { KV, Maintenance } = methods;
   const work = new StoreWork(fleet.the(FleetWork), context.cluster().metadata.namespace, onChange);
-  // The pass has ended by then, so a failure can only be logged.
+  // The reconcile pass has ended by then, so a failure can only be logged.
   const failed = (error: unknown) => log.warn('maintenance failed', { ...named, error });
   return {
     observe: async (soFar) => ({ storeContents: await readContents(soFar, members.clientOf) }),

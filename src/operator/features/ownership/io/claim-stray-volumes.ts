@@ -20,15 +20,15 @@ const claiming: Blocker = {
 
 /**
  * Looks for an earlier cluster's data (stray-volumes.ts) while a cluster has neither a volume nor a
- * workload. The returned blocker ends the pass. Returns undefined if the cluster may go on.
- * `cached` has the cluster's labelled claims and workloads.
+ * workload (StatefulSet). The returned blocker ends the reconcile pass. Returns undefined if the
+ * cluster may go on. `cached` has the cluster's labelled claims and workloads.
  */
 export async function claimStrayVolumes(
   reader: Reader,
   cached: readonly KubernetesObject[],
 ): Promise<Blocker | undefined> {
   const { client, cluster } = reader;
-  // A takeover and a restore in place already name the data that they use.
+  // The takeover of an existing etcd and a restore in place already name the data that they use.
   if (cluster.spec.bootstrap?.adopt || requestedRestore(cluster)) return undefined;
   if (cached.some((object) => belongsTo(cluster, object))) return undefined;
   const found = await readStrayVolumes(reader);

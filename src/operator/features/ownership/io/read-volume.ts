@@ -41,8 +41,8 @@ export type Reader = {
 const PATIENCE_MS = 120_000;
 
 /**
- * A Job that no pass waits for any more ends after this time, and is deleted after the same time
- * again.
+ * A Job that no reconcile pass waits for any more ends after this time, and is deleted after the
+ * same time again.
  */
 const LEFTOVER_SECONDS = 600;
 

@@ -10,7 +10,7 @@ import { dataVolumeName } from '../../../resources/names.ts';
 
 /**
  * The list is cached, because it has all PersistentVolumes, and a cluster without a quorum has a
- * pass every second.
+ * reconcile pass every second.
  */
 const RELIST_MS = 30_000;
 

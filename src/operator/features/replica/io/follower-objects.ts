@@ -16,7 +16,10 @@ import { unresponsiveStream } from '../../backup/schedule-status.ts';
 import { followerDeployment, followerLabel, followerName } from '../follower-deployment.ts';
 import type { FollowerAction, ObservedFollower } from '../observed.ts';
 
-/** A pass waits for the report, so a pod on a dead node must not hold a promotion up for long. */
+/**
+ * A reconcile pass waits for the report, so a pod on a dead node must not hold a promotion up for
+ * long.
+ */
 const TIMEOUT_MS = 1_000;
 const REPORT_BYTES_MAX = 16 * 1024;
 

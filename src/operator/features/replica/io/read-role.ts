@@ -12,8 +12,9 @@ import type { ObservedRole, ReplicaRecord } from '../observed.ts';
 const textLengthMax = 1_024;
 
 /**
- * Returns undefined if no member answers. A cluster with no sign of being a replica is not asked,
- * because a replica's members also report that role on their Failover.Observe streams.
+ * Returns the cluster's role, or undefined if no member answers. A cluster with no sign of being a
+ * replica is not asked, because a replica's members also report that role on their Failover.Observe
+ * streams.
  */
 export async function readRole(
   cluster: EtcdCluster,
@@ -26,7 +27,8 @@ export async function readRole(
   const rank = ({ report }: (typeof reported)[number]): number =>
     report.memberList?.isConfirmed ? Number.MAX_SAFE_INTEGER : report.raftAppliedIndex;
   const reported = views.filter((view) => view.kind === 'reported');
-  // Asking a second member is enough to get past a restart or an election during this pass.
+  // Asking a second member is enough to get past a restart or an election during this reconcile
+  // pass.
   for (const { memberName, report } of reported.toSorted((a, b) => rank(b) - rank(a)).slice(0, 2)) {
     const isConfirmed = report.memberList?.isConfirmed === true;
     const asking = clientOf(memberName)?.read(methods.Replica.ReplicaState, {

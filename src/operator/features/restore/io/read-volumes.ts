@@ -1,4 +1,4 @@
-/** Runs the Jobs that tell a pass what is on volumes that no member uses. */
+/** Runs the Jobs that tell a reconcile pass what is on volumes that no member uses. */
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import { maybeParseSuccessorReport } from '../../../../base/reports/successor-report.ts';
 import type { RestoreSource } from '../../../api/cluster/restore.ts';

@@ -1,3 +1,8 @@
+/**
+ * Tries the writes of a planned takeover with the API server's dry run. A takeover migrates an
+ * existing etcd StatefulSet, with its old pods, to the operator.
+ */
+
 import type { KubernetesObject, V1Service } from '@kubernetes/client-node';
 import { messageOf } from '../../../../base/text/error-text.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';

@@ -1,3 +1,8 @@
+/**
+ * The API calls of a takeover, which migrates an existing etcd StatefulSet to the operator. That
+ * StatefulSet's members are the old members.
+ */
+
 import type {
   KubernetesObject,
   V1EndpointSlice,
@@ -466,7 +471,11 @@ function targetsOf(
   });
 }
 
-/** Only root may list users, whereas etcd 3.5 shows its members to all. */
+/**
+ * Finds out whether the old etcd has authentication on, and whether it accepts the operator as
+ * root. Listing users shows that, because only root may do so, whereas etcd 3.5 shows its members
+ * to all.
+ */
 async function usersOf(
   views: readonly MemberView[],
   clientOf: ClientOf,

@@ -68,7 +68,7 @@ async function readSecret(
     const secret = await reader.get<V1Secret>(resources.secret, { namespace, name }, limit);
     return secret && observedSecret(cluster, name, secret);
   } catch (error) {
-    // An unreadable Secret does not stop the rest of the pass.
+    // An unreadable Secret does not stop the rest of the reconcile pass.
     return { name, isOurs: false, data: {}, annotations: {}, refusal: refusalOf(error) };
   }
 }

@@ -44,8 +44,8 @@ type MadeSecret = {
 type Reading = PasswordText | { readonly kind: 'missing' };
 
 /**
- * Caches the state of one cluster's users between passes. Observations never contain passwords,
- * only whether they match.
+ * Caches the state of one cluster's users between reconcile passes. Observations never contain
+ * passwords, only whether they match.
  */
 export class AccessObserver {
   readonly tokens: UserTokens;

@@ -69,7 +69,8 @@ export class AccessReconciler {
 
   /**
    * Makes password Secrets follow the volumes' retention policy. Users are stored in the volumes,
-   * so a new cluster that adopts them needs the old passwords. A refusal does not stop the pass.
+   * so a new cluster that adopts them needs the old passwords. A refusal does not stop the
+   * reconcile pass.
    */
   async #keepOwners({ cluster, access }: ManagedCluster): Promise<void> {
     const { client, clock, events, assertMayAct } = this.#options;

@@ -25,7 +25,10 @@ const userAnnotation = 'etcd-ts.dev/connection-of';
  * time.
  */
 const RECHECK_MS = 60_000;
-/** The most Secrets that one pass checks, all at once. Secrets with new content come first. */
+/**
+ * The most Secrets that one reconcile pass checks, all at once. Secrets with new content come
+ * first.
+ */
 const SECRETS_MAX = 32;
 
 export type SecretWriterOptions = {
@@ -44,7 +47,7 @@ class ForeignSecretError extends Error {}
 /** Keeps the connection Secrets of one cluster's users. A failure stops no pass. */
 export class ConnectionSecrets {
   readonly #options: SecretWriterOptions;
-  /** By the UID of the EtcdUser. */
+  /** The result of each Secret's last check, by the UID of its EtcdUser. */
   readonly #checks = new Map<string, Check>();
   /** Whether the last pass has left Secrets for the next pass to check. */
   isBehind = false;

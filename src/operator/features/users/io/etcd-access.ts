@@ -13,7 +13,7 @@ import { readAuthStatus, readRole, readUser } from './read-access.ts';
 
 /** A change that etcd has refused is tried again after this time. */
 const REFUSED_MS = 30_000;
-/** The most password checks in one pass, since each costs a member a slow hash. */
+/** The most password checks in one reconcile pass, since each costs a member a slow hash. */
 const TRIES_MAX = 8;
 /** The most concurrent queries; each is an entry in etcd's log. */
 const QUESTIONS_MAX = 16;
@@ -40,7 +40,7 @@ export class EtcdAccess {
   #isKnown = false;
   #ownChanges = 0;
 
-  /** undefined while no member answers. */
+  /** The users and roles that etcd has; undefined while no member answers. */
   get found(): FoundAccess | undefined {
     if (!this.#isKnown || this.#status === undefined) return undefined;
     const { isEnabled } = this.#status;

@@ -7,8 +7,8 @@ import type { MemberCalls } from '../../../member-client/member-client.ts';
 /** Queries for etcd's users and roles. Each goes through the log, so they are used sparingly. */
 
 /**
- * Grants are limited, because every pass compares a user's roles and a role's permissions with the
- * declared grants.
+ * Grants are limited, because every reconcile pass compares a user's roles and a role's permissions
+ * with the declared grants.
  */
 const GRANTS_MAX = 10_000;
 

@@ -32,11 +32,13 @@ import { connectionSecretName } from '../connection.ts';
 
 /** Neither Secrets nor ConfigMaps are watched, so each copy is checked again after this time. */
 const RECHECK_MS = { delivered: 60_000, other: 10_000 };
-/** The most copies that one pass checks, all at once. Copies with new content come first. */
+/**
+ * The most copies that one reconcile pass checks, all at once. Copies with new content come first.
+ */
 const CHECKS_MAX = 32;
 
 export type SecretCopiesOptions = {
-  /** Absent outside Kubernetes. */
+  /** The client that writes into other namespaces; absent outside Kubernetes. */
   readonly copyClient?: CopyClient | undefined;
   readonly clock: Clock;
   readonly log?: Log;
@@ -48,7 +50,7 @@ type Copy = {
   readonly id: string;
   readonly user: EtcdUser;
   readonly at: ObjectName;
-  /** Undefined if the copy must go. */
+  /** The copy as the spec asks for it; undefined if the copy must be deleted. */
   readonly wanted: SecretCopy | undefined;
   readonly stored: CopyStatus | undefined;
 };

@@ -29,7 +29,8 @@ export function usersIo(context: Context): FeatureIo {
       const user = access.user();
       return user ? { user } : {};
     },
-    // A finalizer must exist before its user does. If that fails, the pass goes on without users.
+    // A finalizer must exist before its user does. If that fails, the reconcile pass goes on
+    // without users.
     async observe(soFar, declared) {
       const found = await users.observe(managed(), declared);
       try {
