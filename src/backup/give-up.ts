@@ -1,3 +1,8 @@
+/**
+ * `etcd-ts backup give-up` marks a history as not to be restored. A history is one unbroken
+ * sequence of a cluster's revisions; a restore begins a new one.
+ */
+
 import { plural } from '../base/text/plural.ts';
 import { badArguments } from '../command-support/failure.ts';
 import type { Call, Command } from '../command-support/session/command.ts';

@@ -40,7 +40,10 @@ export function containerClient(
   }
 }
 
-/** The SDK reads its `AZURE_` variables from `process.env`, not from `environment`. */
+/**
+ * The SDK reads its `AZURE_` variables from `process.env`, not from `environment`, so only the
+ * authority is looked up here.
+ */
 function identityOf(environment: Environment): TokenCredential {
   // The SDK would otherwise ask Azure's public cloud to confirm the configured authority, even when
   // it runs in a private cloud.

@@ -33,9 +33,11 @@ const remedies: Readonly<Record<string, string>> = {
 
 function refusalOf(error: unknown): Refusal | undefined {
   const { name, response, message } = error as RestError;
-  // An error with a success status means that the answer could not be parsed.
+  // The SDK also throws with a success status, if it cannot parse the answer. That is not a
+  // refusal.
   if (name !== 'RestError' || response === undefined || response.status < 300) return undefined;
-  // An answer to HEAD has no body, and a gateway's page has no code.
+  // Take the code from the header, because an answer to HEAD has no body. A gateway's error page
+  // has no code at all.
   const code = response.headers.get('x-ms-error-code') ?? '';
   return { status: response.status, code, message: code === '' ? '' : message };
 }

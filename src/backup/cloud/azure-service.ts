@@ -37,7 +37,7 @@ export class AzureService implements ObjectService {
     this.#prefix = prefix;
   }
 
-  /** An empty page does not end the listing: more pages may follow. */
+  /** Reads all pages. An empty page does not end the listing: more pages may follow. */
   async list(): Promise<readonly StoredFile[]> {
     const files: StoredFile[] = [];
     let continuationToken = '';
@@ -90,8 +90,8 @@ export class AzureService implements ObjectService {
     const ids: string[] = [];
     return Promise.resolve({
       async send(part, stop) {
-        // All writers of a blob share its uncommitted blocks, so each id includes the write id.
-        // Azure requires that all ids of a blob have the same length.
+        // All writers of a blob share its uncommitted blocks, so each id includes the random id of
+        // this write. Azure requires that all ids of a blob have the same length.
         const id = btoa(`${object.writeId}-${`${ids.length}`.padStart(5, '0')}`);
         const md5 = md5Of(part);
         const checked = md5 && { transactionalContentMD5: md5 };
@@ -113,7 +113,10 @@ export class AzureService implements ObjectService {
     return hasCode(error, 'BlobAlreadyExists', 'ConditionNotMet');
   }
 
-  /** Azure always keeps metadata, so an object without a write id is another writer's. */
+  /**
+   * Azure always keeps metadata, so an object without a write id (see `NewObject`) is another
+   * writer's.
+   */
   isForeignAfter(): boolean {
     return true;
   }

@@ -1,4 +1,7 @@
-/** Parses the URL of a cloud destination, and explains common typos. */
+/**
+ * Parses the URL of the bucket that holds backups, such as `s3://bucket/prefix/`, and explains
+ * common typos.
+ */
 import type { FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../command-support/failure.ts';
 import type { Environment } from '../../command-support/session/global-flags.ts';

@@ -55,8 +55,8 @@ export class GcsClient {
 }
 
 /**
- * Returns undefined to let the SDK search for credentials. It reads its variables from
- * `process.env`.
+ * Returns the login that the settings prescribe. Returns undefined to let the SDK search for
+ * credentials, for which the SDK reads `process.env`.
  */
 function givenClient({ endpoint, key }: GcsSettings, options: object): AuthClient | undefined {
   // Only an emulator has no TLS, and a token must never be sent in plaintext.

@@ -28,7 +28,7 @@ export class GcsService implements ObjectService {
     this.#prefix = prefix;
   }
 
-  /** An empty page does not end the listing: more pages may follow. */
+  /** Reads all pages. An empty page does not end the listing: more pages may follow. */
   async list(): Promise<readonly StoredFile[]> {
     const files: StoredFile[] = [];
     let next: GetFilesOptions | null = { prefix: this.#prefix, delimiter: '/' };
@@ -97,7 +97,10 @@ export class GcsService implements ObjectService {
     return statusOf(error) === 412;
   }
 
-  /** Google always keeps metadata, so an object without a write id is another writer's. */
+  /**
+   * Google always keeps metadata, so an object without a write id (see `NewObject`) is another
+   * writer's.
+   */
   isForeignAfter(): boolean {
     return true;
   }
@@ -118,14 +121,17 @@ export class GcsService implements ObjectService {
 }
 
 /**
- * Google then requires a new session from the first byte, which is possible only for a file that is
- * still in memory.
+ * Whether the upload's session has ended. Google then requires a new session from the first byte,
+ * which is possible only for a file that is still in memory.
  */
 function isSessionLost(error: unknown): boolean {
   return statusOf(error) === 410;
 }
 
-/** An emulator may leave `kind` out, so any JSON object counts. */
+/**
+ * Whether the answer is a listing of objects. An emulator may leave out the field `kind`, so any
+ * JSON object counts.
+ */
 function isListing(answer: unknown): boolean {
   return (answer as { readonly data?: object } | undefined)?.data?.constructor === Object;
 }

@@ -11,7 +11,7 @@ export type ServiceAccountKey = {
 };
 
 export type GcsSettings = CaSettings & {
-  /** An origin; undefined means Google's own. */
+  /** The scheme, host and port of the server. Undefined means Google's own server. */
   readonly endpoint: string | undefined;
   /** Undefined means Google's Application Default Credentials. */
   readonly key: ServiceAccountKey | undefined;

@@ -64,8 +64,8 @@ export class GcsUpload implements Upload {
           ...(checksum !== undefined && { 'x-goog-hash': `crc32c=${checksum}` }),
         },
         validateStatus: (status: number) => status < 300 || status === incomplete,
-        // The redactor would take seconds to search the whole body for secrets, and we never show
-        // an error's request.
+        // The SDK's redactor removes secrets from the request that an error carries. It would take
+        // seconds to search the whole body, and that request is never shown.
         errorRedactor: false,
         ...(stop && { signal: stop }),
       } as const;

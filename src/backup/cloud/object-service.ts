@@ -40,9 +40,9 @@ export interface Upload {
   send(part: Uint8Array, stop: AbortSignal): Promise<void>;
   /** Fails if the name is taken. */
   complete(): Promise<void>;
-  /** Leaves a completed object alone. */
+  /** Discards the parts. If the upload has already completed, the object stays. */
   abort(): Promise<void>;
-  /** Called once the object exists. */
+  /** Removes what retries of this upload have left behind. Called once the object exists. */
   tidy?(): Promise<void>;
 }
 
@@ -59,13 +59,16 @@ export interface ObjectService {
   begin(object: NewObject): Promise<Upload>;
   /** A missing object counts as removed. */
   remove(name: string): Promise<void>;
-  /** Absent if the service drops unfinished uploads by itself. */
+  /**
+   * Aborts the unfinished uploads whose names start with `beginning`. Absent if the service drops
+   * unfinished uploads by itself.
+   */
   removeUnfinished?(beginning: string): Promise<void>;
   /** Whether the error says that the name is taken. */
   isTaken(error: unknown): boolean;
   /**
-   * After a write has failed with this error: whether an object without a write id certainly
-   * belongs to another writer.
+   * Whether an object that has no write id certainly belongs to another writer, given that our own
+   * write has failed with this error.
    */
   isForeignAfter(error: unknown): boolean;
   /** The cause and the remedy of the service's own errors; undefined for others. */

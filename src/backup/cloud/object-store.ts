@@ -6,14 +6,17 @@ import type { Download, NewObject, ObjectService } from './object-service.ts';
 import { inParts, PartSender, partBytesFor } from './parts.ts';
 import { errorText } from './requests.ts';
 
-/** Broken connections tolerated while reading one file. */
+/** How many broken connections are tolerated while one file is read. */
 const breaksMax = 20;
 /** How long a stopped write may take to learn whether its object arrived. */
 const lastLookMs = 5_000;
 
 type FailedWrite = { readonly object: NewObject; readonly sha256: string; readonly error: unknown };
 
-/** A store in a bucket of any cloud. Every error is one line that names the affected location. */
+/**
+ * Keeps the files of backups in a bucket of any cloud. Every error is one line that names the
+ * affected location.
+ */
 export class ObjectStore implements Store {
   readonly location: string;
   readonly #service: ObjectService;
@@ -25,7 +28,8 @@ export class ObjectStore implements Store {
 
   async list(): Promise<readonly StoredFile[]> {
     const files = await this.#named('', this.#service.list());
-    // A web console marks a folder with an object that has the name of the prefix itself.
+    // Leave out the object that has the name of the prefix itself. Web consoles create one to
+    // represent a folder.
     return files.filter(({ name }) => name !== '');
   }
 
@@ -161,7 +165,8 @@ export class ObjectStore implements Store {
     if (there === undefined) throw failure;
     if (there.writeId !== undefined) return there.writeId === object.writeId;
     if (this.#service.isForeignAfter(error)) return false;
-    // The server may keep no metadata, and then only the content can tell.
+    // The object has no write id, but the server may simply keep no metadata. Then only the content
+    // can tell whose it is.
     const hash = createHash('sha256');
     for await (const chunk of this.read(object.name)) hash.update(chunk);
     return hash.digest('hex') === sha256;

@@ -33,7 +33,10 @@ export class PartSender {
     await this.#onItsWay;
   }
 
-  /** If the abort fails, a later save or the service removes the parts. */
+  /**
+   * Discards the upload. If that fails, a later `backup save` or the cloud itself removes the
+   * parts.
+   */
   async abort(): Promise<void> {
     // A part that the server finishes after the abort would stay stored, so wait a while for it.
     const late = systemClock.after(lastPartMs, this.#failed.signal);

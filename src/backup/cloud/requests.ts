@@ -78,7 +78,7 @@ export async function withAttempts<T>(
   }
 }
 
-/** The header has seconds or a date. */
+/** Parses a `Retry-After` header, which has either seconds or a date. */
 function retryAfterMs(text: string): number {
   const ms = /^\d+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - systemClock.wallMs();
   return Math.min(ms || 0, retryAfterMsMax);

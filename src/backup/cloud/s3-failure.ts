@@ -8,7 +8,8 @@ export function explain(error: unknown): string | undefined {
     return 'no region is set (give --s3-region or AWS_REGION; in a manifest, s3.region)';
   const status = statusOf(error);
   const remedy = endpointRemedy(status, '');
-  // The SDK fails to parse another server's page.
+  // If the endpoint is not an S3 server, the SDK fails to parse its page, and throws an error of
+  // another class.
   if (!(error instanceof S3ServiceException)) {
     if (status === 200) return `the S3 server's answer cannot be parsed (${wrongServerHint})`;
     return remedy && `the S3 server answers ${status} (${remedy})`;
@@ -27,7 +28,7 @@ export function explain(error: unknown): string | undefined {
 export function isRetryable(error: unknown): boolean {
   const concurrent = ['ConditionalRequestConflict', 'OperationAborted'];
   const damagedInTransit = ['BadDigest', 'IncompleteBody', 'XAmzContentSHA256Mismatch'];
-  // An error with the status 200 means that the answer could not be parsed.
+  // If an error has the status 200, the SDK could not parse the answer.
   return [200, 408].includes(statusOf(error)) || hasCode(error, ...concurrent, ...damagedInTransit);
 }
 

@@ -102,8 +102,8 @@ export class S3Service implements ObjectService {
   }
 
   /**
-   * A compatible server may keep no metadata, so the object is certainly another writer's only if
-   * our write was refused.
+   * Some S3-compatible servers keep no metadata, so an object without a write id may be ours. It is
+   * certainly another writer's only if our write was refused.
    */
   isForeignAfter(error: unknown): boolean {
     return wasRefused(error);

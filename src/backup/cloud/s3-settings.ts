@@ -7,7 +7,7 @@ export type S3Settings = CaSettings & {
   /** Undefined means AWS, or the endpoint in the SDK's own configuration. */
   readonly endpoint: string | undefined;
   readonly region: string | undefined;
-  /** `endpoint/bucket/…` and not `bucket.endpoint/…`. */
+  /** Whether URLs have the form `endpoint/bucket/…` instead of `bucket.endpoint/…`. */
   readonly isPathStyle: boolean;
   /** Whether uploads carry the SDK's CRC32 instead of Content-MD5. */
   readonly sendsSdkChecksums: boolean;

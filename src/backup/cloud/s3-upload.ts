@@ -14,7 +14,7 @@ import type { Upload } from './object-service.ts';
 import { hasCode, isUnsupportedHeader, mayRefuseChecksum } from './s3-failure.ts';
 import type { S3Settings } from './s3-settings.ts';
 
-/** Pages of a thousand unfinished uploads that one cleanup reads. */
+/** One cleanup reads at most this many pages, each of a thousand unfinished uploads. */
 const pagesMax = 100;
 
 export type S3Object = { readonly Bucket: string; readonly Key: string };

@@ -1,6 +1,6 @@
 /**
  * Some logins of Azure's and Google's SDKs open their own connections and take no agent. So the CAs
- * and the proxy are set for the whole process, which uses only one destination.
+ * and the proxy are set for the whole process, which talks to only one cloud.
  */
 import * as tls from 'node:tls';
 

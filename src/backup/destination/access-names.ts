@@ -1,10 +1,15 @@
 /**
- * The names of a stream's records of users and roles:
+ * Builds and parses the names of the files in which `backup stream` records a cluster's users and
+ * roles. Each such file is called a record:
  *
- *   2026-12-23T130000Z.users-3.auth-17-on.88121-88190.2026-12-23T130012.345Z.jsonl.gz
+ *     2026-12-23T130000Z.users-3.auth-17-on.88121-88190.2026-12-23T130012.345Z.jsonl.gz
  *
- * The name has the series, the kind, the record's number in the series and its version. The change
- * was made while the cluster had one of the revisions that follow, and counts from the time.
+ * The parts of the name are, in order:
+ * - the series of change files that the record belongs to (series.ts);
+ * - the kind (`users` has passwords, `rights` has none), and the record's number in the series;
+ * - the version: etcd's auth revision, and whether authentication is on;
+ * - the range of revisions within which the users were changed;
+ * - the time from which a restore uses the record.
  */
 import { type AccessVersion, compareVersions } from '../../etcd/db/restore/access-state.ts';
 import { encryptedSuffix } from './metadata.ts';
@@ -36,7 +41,7 @@ export function accessFileName(file: Omit<AccessFile, 'name'>, isEncrypted: bool
   ].join('.');
 }
 
-/** The records of a listing, by number. */
+/** Picks the records out of a listing of files, and sorts them by number. */
 export function accessFilesIn(stored: readonly { readonly name: string }[]): readonly AccessFile[] {
   const files = stored.flatMap(({ name }): AccessFile[] => {
     const [, series, kind, number, auth, state, first, last, day, ...time] =

@@ -49,7 +49,10 @@ const privateKey = /AGE-SECRET-KEY-|AGE-PLUGIN-|PRIVATE KEY/i;
 /** age-keygen prints this before the public key, on standard error. */
 const publicKeyLabel = /^Public key:\s*/;
 
-/** Empty only if neither a flag nor the variable is given. */
+/**
+ * Returns the public keys to encrypt to. The result is empty only if neither a flag nor the
+ * variable is given.
+ */
 export async function recipientsOf(call: KeySources): Promise<readonly string[]> {
   if (!hasFlags(call, recipientFlags)) return [];
   const typed = call.flags.typed('encrypt-to').flatMap((text) => {
@@ -111,7 +114,7 @@ async function readKeyFile(path: string, flag: string): Promise<string> {
   return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8');
 }
 
-/** The lines that are neither blank nor comments; at least one. */
+/** Returns the lines that are neither blank nor comments. Throws if there is none. */
 function keysIn(text: string, source: string): readonly Key[] {
   if (/^\s*(age-encryption\.org\/|-----BEGIN AGE ENCRYPTED FILE)/.test(text)) {
     const advice = 'open it with "age -d" and pass on what that prints';
@@ -147,7 +150,10 @@ async function recipientOf({ text, where }: Key): Promise<string> {
   }
 }
 
-/** A post-quantum key, so that it is never weaker than the keys of the backups. */
+/**
+ * Generates a private key. It is post-quantum, so that it is never weaker than the keys of the
+ * backups.
+ */
 export async function newIdentity(): Promise<string> {
   return await (await import('age-encryption')).generateHybridIdentity();
 }

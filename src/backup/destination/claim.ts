@@ -1,6 +1,6 @@
 /**
- * A running save keeps renewing a claim file. Later saves use it to tell the leftovers of a killed
- * save from files that are still being written.
+ * A running `backup save` keeps renewing a small file beside its backup, the claim. Later saves use
+ * the claim to tell the leftovers of a killed save from files that are still being written.
  */
 import { readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -20,7 +20,7 @@ const unwrittenMs = 5_000;
 
 type Owner = ProcessIdentity & {
   readonly machine: string;
-  /** The value of `--once`, if any. */
+  /** The value of `--once`, if any: a token that all attempts at one backup share. */
   readonly request?: string;
 };
 
@@ -74,7 +74,8 @@ export class Claim {
   }
 
   /**
-   * Ends a failed save. If its files cannot be removed, the claim stays for the next save to see.
+   * Ends a failed save and removes its files. If they cannot be removed, the claim stays, so that
+   * the next save removes them.
    */
   async abandon(): Promise<void> {
     this.#stopRenewing();
@@ -99,8 +100,8 @@ export class Claim {
 
 /**
  * Removes the leftovers of killed saves and returns their names. A save counts as killed at once if
- * its process on this machine has ended, or if it was an earlier attempt of the same request. Any
- * other save counts as killed when its claim is old by the store's clock.
+ * its process on this machine has ended, or if it was an earlier attempt with the same `--once`.
+ * Any other save counts as killed when its claim is old by the store's clock.
  */
 export async function removeLeftovers(
   { store, machine }: Claimant,
@@ -157,7 +158,8 @@ function isDead(text: string, ageMs: number, own: Pick<Owner, 'machine' | 'reque
   try {
     const owner = JSON.parse(text) as Owner;
     if (owner.machine === own.machine) return isRunning(owner) === false;
-    // A Job retries in a new pod, and only after the previous one has ended.
+    // An earlier attempt with the same `--once` is dead, because a Job retries in a new pod only
+    // after the previous pod has ended.
     return owner.request === own.request;
   } catch {
     return ageMs > unwrittenMs;
@@ -168,7 +170,9 @@ function ownerText(owner: Owner, renewed: number): string {
   return `${JSON.stringify({ ...owner, renewed })}\n`;
 }
 
-/** Identifies the PID namespace too, because containers can share a host name. */
+/**
+ * Returns the host name together with the PID namespace, because containers can share a host name.
+ */
 export function machine(): string {
   try {
     return `${hostname()} ${readlinkSync('/proc/self/ns/pid')}`;

@@ -22,7 +22,9 @@ export interface Encryption {
   assertCanOpen(recipients: readonly string[], what: string): void;
   /** Errors of `chunks` pass through unchanged. */
   encrypt(chunks: Chunks): Chunks;
-  /** Throws DamagedBackup for a cut or altered file, and a Failure for a missing or wrong key. */
+  /**
+   * Throws DamagedBackup for a truncated or altered file, and a Failure for a missing or wrong key.
+   */
   decrypt(chunks: Chunks, what: string): Chunks;
 }
 
@@ -75,11 +77,15 @@ async function* encrypt(chunks: Chunks, recipients: readonly string[]): Chunks {
 }
 
 async function* decrypt(chunks: Chunks, what: string, identities: readonly Identity[]): Chunks {
-  /** An error that says nothing about the file's content. */
+  /**
+   * An error that is not about the file's content, such as a failed download or a wrong key. It is
+   * thrown as it is, and not reported as damage.
+   */
   let passing: Error | undefined;
   let isHeaderRead = false;
   const decrypter = new (await import('age-encryption')).Decrypter();
-  // The library asks its identities in order once it has the header, until one fits.
+  // Once the library has read the header, it tries its identities in order until one fits. This
+  // first identity opens nothing, and only notes that the header was read.
   decrypter.addIdentity({
     unwrapFileKey() {
       isHeaderRead = true;
@@ -129,7 +135,8 @@ async function* decrypt(chunks: Chunks, what: string, identities: readonly Ident
 /** Decompresses zstd. A file that was encrypted without compression passes unchanged. */
 async function* decompressed(stream: ReadableStream<Uint8Array>): Chunks {
   const rest = stream.values();
-  // A first chunk of age is full, or it is the whole content.
+  // age yields chunks of 64 KiB unless the content is shorter, so the first chunk has zstd's magic
+  // number if there is one.
   const first = Buffer.from((await rest.next()).value ?? []);
   const whole = (async function* (): Chunks {
     yield first;
@@ -139,12 +146,18 @@ async function* decompressed(stream: ReadableStream<Uint8Array>): Chunks {
   yield* isZstd ? through(whole, zlib.createZstdDecompress({ chunkSize: chunkBytes })) : whole;
 }
 
-/** An error on either side ends both, and reaches the reader. */
+/**
+ * Pipes the chunks through `transform`. An error in either of them ends both, and is thrown to the
+ * reader of the result.
+ */
 function through(chunks: Chunks, transform: Transform): Chunks {
   return pipeline(chunks, transform, () => undefined);
 }
 
-/** No given key opens a file. `inFields` is the same message for the author of a manifest. */
+/**
+ * None of the given private keys opens a file. `inFields` is the same message for the author of a
+ * manifest, with fields instead of flags.
+ */
 export class WrongKey extends Failure {
   readonly inFields: string;
 
@@ -167,7 +180,7 @@ function noKey(fact: string, identities: readonly Identity[]): Failure {
   );
 }
 
-/** A post-quantum key has two thousand characters. */
+/** Shortens a public key for a message. A post-quantum key has two thousand characters. */
 function shown(recipient: string): string {
   return recipient.length > 62 ? `${recipient.slice(0, 61)}…` : recipient;
 }

@@ -1,4 +1,7 @@
-/** The metadata stored beside a snapshot: its origin and the figures that verify it. */
+/**
+ * The JSON file beside a snapshot. It says where the snapshot came from, and has the hash, key
+ * count and checksum by which the snapshot is verified.
+ */
 import { maybeParseId } from '../../proto/ids.ts';
 import { fieldsIn, isOfHistory, type OfHistory } from './record.ts';
 
@@ -26,26 +29,29 @@ export type BackupMetadata = OfHistory & {
   /** The names of those members. */
   readonly comparedWith?: string;
   /**
-   * Set if the history already had a later backup, so the changes after this backup may be pruned.
+   * Set if a backup of a later revision existed already when this one was saved. Retention may then
+   * have removed the changes that follow this backup, which is not reported as a loss.
    */
   readonly isBehind?: true;
   readonly bytes: number;
   /** The checksum of the stored file, as `sha256sum` prints it. */
   readonly sha256: string;
-  /** The value of `--once`, by which a retry finds this backup. */
+  /** The value of `--once`, a token by which a repeated `backup save` finds this backup. */
   readonly request?: string;
-  /** When a trial restore last matched this metadata. */
+  /**
+   * When a trial restore, into temporary space, last gave the hash and key count of this metadata.
+   */
   readonly verifiedAt?: string;
   /** The damage that the last verification found. */
   readonly damage?: string;
 };
 
 export const snapshotSuffix = '.snapshot';
-/** Follows the name of the plain file: `NAME.snapshot.zst.age`. */
+/** Is appended to the name of a file that is encrypted: `NAME.snapshot.zst.age`. */
 export const encryptedSuffix = '.zst.age';
 export const metadataSuffix = '.json';
 
-/** `2026-12-21T081200Z-rev-88121`. */
+/** Returns a name such as `2026-12-21T081200Z-rev-88121`. */
 export function backupName(savedAtMs: number, revision: number): string {
   const time = timeText(savedAtMs).replaceAll(':', '');
   return `${time}-rev-${revision}`;

@@ -1,6 +1,8 @@
 /**
- * A history is one sequence of revisions. Its record, `0002.history`, is never changed or removed,
- * so the numbers give the order of a destination's histories without any clock.
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. Each
+ * history has a record: a file such as `0002.history` in the destination, the folder or bucket of
+ * the backups. A record is never changed or removed, so the numbers give the order of the histories
+ * without any clock.
  */
 
 import { createHash } from 'node:crypto';
@@ -14,38 +16,56 @@ export type HistoryRecord = {
    */
   readonly id: string;
   readonly clusterId: string;
-  /** How the history began: the `kind` of its members' origin, such as `founded` or `restored`. */
+  /**
+   * How the history began, such as `founded` or `restored`. This is the `kind` of its members'
+   * origin, which an etcd-ts member records when its data directory is made.
+   */
   readonly began: string;
-  /** Up to this revision, and perhaps beyond, its data is the parent's. */
+  /**
+   * The history that this one branched from. Both have the same data up to `revision`, and perhaps
+   * beyond.
+   */
   readonly parent?: { readonly history: string; readonly revision: number };
   /**
    * The ID of the cluster from which one prefix was restored to begin this history. Set only if
    * that cluster backs up to this destination too (families.ts).
    */
   readonly movedFrom?: string;
-  /** A bump skipped the revisions between the parent's revision and this revision. */
+  /**
+   * Set if the restore raised the revision to this value, like etcdutl's `--bump-revision`. The
+   * revisions between the parent's revision and this one do not exist.
+   */
   readonly bumpedRevision?: number;
   /**
    * The histories that this history replaces, each with its last revision at that time. A history
    * that has grown since belongs to a cluster that still runs.
    */
   readonly replaces: Readonly<Record<string, number>>;
-  /** The names of backups and series that an earlier release wrote without a history. */
+  /**
+   * The names of the backups and series of changes that belong to this history, although the
+   * earlier release that wrote them named no history in their metadata.
+   */
   readonly adopts?: readonly string[];
   readonly mark?: Mark;
 };
 
-/** A record of a cluster's state, by which a later save or stream recognises the cluster. */
+/**
+ * A fingerprint of a cluster's state, by which a later `backup save` or `backup stream` recognises
+ * the cluster.
+ */
 export type Mark = {
   readonly revision: number;
   /** 0 if the member had no quorum. */
   readonly term: number;
   /**
-   * A lower bound of the raft index minus the revision. No entry makes two revisions, so the
+   * A lower bound of the raft index minus the revision. No raft entry makes two revisions, so the
    * difference never falls within one history.
    */
   readonly indexAhead: number;
-  /** The id of each member's origin, by member id; empty for Go etcd. */
+  /**
+   * The id of each member's origin (see `began`), by member id. Empty for Go etcd, which records no
+   * origins.
+   */
   readonly origins: Readonly<Record<string, string>>;
 };
 
@@ -80,7 +100,7 @@ export function fieldsIn<T>(text: string | undefined): Partial<T> {
   }
 }
 
-/** Returns undefined if the text is not a record or has an unknown format. */
+/** Returns undefined if the text is not a history's record, or has an unknown format. */
 export function maybeParseRecord(text: string | undefined): HistoryRecord | undefined {
   const record = fieldsIn<HistoryRecord>(text);
   const { format, id, clusterId, parent, replaces, adopts = [], mark } = record;
@@ -95,11 +115,14 @@ export function maybeParseRecord(text: string | undefined): HistoryRecord | unde
   return isWhole ? (record as HistoryRecord) : undefined;
 }
 
-/** The metadata fields that backups and series share. Earlier releases wrote none of them. */
+/**
+ * The metadata fields that backups and series of changes (series.ts) share. Earlier releases wrote
+ * none of them.
+ */
 export type OfHistory = {
   readonly history?: string;
   readonly mark?: Mark;
-  /** Where the cluster ran (base/reports/backup-site.ts). */
+  /** The cluster's namespace and name (base/reports/backup-site.ts). */
   readonly site?: string | undefined;
   /** The defaults that the cluster started with (base/reports/protections.ts). */
   readonly protections?: string | undefined;

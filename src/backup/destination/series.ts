@@ -1,9 +1,11 @@
 /**
- * A series is a sequence of change files that a backup stream has written. Its revisions have no
- * gap, and its times never go back. All its files belong to one history (record.ts).
+ * A series is a sequence of change files that `backup stream` has written. Its revisions have no
+ * gap, and its times never go back. All its files belong to one history, that is, one unbroken
+ * sequence of a cluster's revisions (record.ts). A series has one metadata file, and each change
+ * file is named after its revisions and the time of its last change:
  *
- *   2026-12-23T130000Z.stream                                          its metadata
- *   2026-12-23T130000Z.88121-88190.2026-12-23T130012.345Z.jsonl.gz     revisions, last time
+ *     2026-12-23T130000Z.stream
+ *     2026-12-23T130000Z.88121-88190.2026-12-23T130012.345Z.jsonl.gz
  */
 import { maybeParseId } from '../../proto/ids.ts';
 import type { AccessFile } from './access-names.ts';
@@ -18,18 +20,21 @@ export type SeriesMetadata = OfHistory & {
   readonly startedAt: string;
   /** The starting revision. Its changes may be missing if it was compacted. */
   readonly firstRevision: number;
-  /** The backup at the starting revision, or empty. */
+  /** The name of the backup that was taken at the starting revision, or empty if there is none. */
   readonly base: string;
   /** Why the previous series could not be continued; empty for the first. */
   readonly reason: string;
-  /** At this time the cluster had no changes beyond `completeRevision`, which is stored. */
+  /** At this time, every change of the cluster was stored, and `completeRevision` was the last. */
   readonly completeAt: string;
   readonly completeRevision: number;
   /** Absent until the stream has read the users once. */
   readonly access?: AccessCheck | undefined;
 };
 
-/** At this time and revision the cluster had the users of `file`, or had never had any. */
+/**
+ * When the stream last checked the cluster's users and roles. `file` names the file that has them
+ * as they were then. It is absent if the cluster had never had any.
+ */
 export type AccessCheck = {
   readonly checkedAt: string;
   readonly checkedRevision: number;
@@ -49,9 +54,11 @@ export type ChangesFile = {
 export type Series = {
   readonly name: string;
   readonly metadata: SeriesMetadata;
-  /** Sorted by revision. Merges and killed streams leave files that overlap. */
+  /**
+   * Sorted by revision. Files may overlap, after small files were merged or a stream was killed.
+   */
   readonly files: readonly ChangesFile[];
-  /** Its records of users and roles, in the order in which they were written. */
+  /** The files with the cluster's users and roles, in the order in which they were written. */
   readonly access: readonly AccessFile[];
 };
 

@@ -18,7 +18,7 @@ export type StoredFile = {
 export type Write = {
   /** An upper bound of the size, which is not known before a stream is compressed. */
   readonly bytes: number;
-  /** Metadata, kept with the file if the store supports it. */
+  /** Facts about the file, which a bucket keeps as the object's metadata. */
   readonly about: Readonly<Record<string, string>>;
   readonly stop: AbortSignal;
 };

@@ -1,4 +1,7 @@
-/** Keeps a forgotten key from putting readable data beside encrypted backups. */
+/**
+ * Refuses to write unencrypted data beside encrypted backups, which would happen if the user forgot
+ * to give the public key.
+ */
 import { unencryptedVariable } from '../../base/reports/backup-site.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../../command-support/failure.ts';

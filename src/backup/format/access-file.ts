@@ -1,12 +1,13 @@
 /**
- * A record of all users and roles, stored like a file of changes.
+ * Reads and writes a record: a file in which `backup stream` keeps all users and roles of a
+ * cluster. It has lines of JSON, and is compressed or encrypted (lines-file.ts).
  *
- *   {"format":"etcd-ts users 1","authRevision":17,"enabled":true,"at":"…"}
- *   {"role":"app","permissions":[{"type":"read","key":"/app/","rangeEnd":"/app0"}]}
- *   {"user":"ann","roles":["app"],"hash":"$2a$10$…","noPassword":false}
- *   {"sha256":"…"}
+ *     {"format":"etcd-ts users 1","authRevision":17,"enabled":true,"at":"…"}
+ *     {"role":"app","permissions":[{"type":"read","key":"/app/","rangeEnd":"/app0"}]}
+ *     {"user":"ann","roles":["app"],"hash":"$2a$10$…","noPassword":false}
+ *     {"sha256":"…"}
  *
- * A user has no `hash` if the cluster did not tell it.
+ * A user has no `hash` if the cluster did not reveal the password's hash.
  */
 import { buffer } from 'node:stream/consumers';
 import { compareBytes } from '../../base/bytes.ts';

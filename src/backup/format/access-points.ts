@@ -1,11 +1,17 @@
-/** Decides from names and metadata which record of users and roles belongs to a restore point. */
+/**
+ * Decides from file names and metadata which users and roles a restore to a given revision or time
+ * gets.
+ *
+ * `backup stream` stores changes in gapless sequences of files, called series. Whenever users or
+ * roles change, it adds a record to the series: a numbered file with all users and roles.
+ */
 import { compareVersions } from '../../etcd/db/restore/access-state.ts';
 import { type AccessFile, accessFilesIn, byVersion } from '../destination/access-names.ts';
 import type { Series } from '../destination/series.ts';
 
 /**
- * A restore point. Without a time, it means the last moment at which the cluster was at this
- * revision.
+ * The revision, and perhaps the time, that a restore goes back to. Without a time, it means the
+ * last moment at which the cluster was at this revision.
  */
 export type AccessPoint = { readonly revision: number; readonly atMs?: number };
 
@@ -37,9 +43,9 @@ export function lostAccessIn(series: Series): readonly string[] {
 }
 
 /**
- * Returns the record of users and roles that belongs to the point, or the history's newest record
- * if there is no point. A change of users that may have come before the point's revision is
- * included, so that no key is restored with older permissions than it had.
+ * Returns the record of users and roles that belongs to the point, or the newest record if there is
+ * no point. A change of users that may have come before the point's revision is included, so that
+ * no key is restored with older permissions than it had.
  */
 export function accessAt(
   all: readonly Series[],
@@ -59,15 +65,15 @@ function accessInSeries(series: Series, point: AccessPoint | undefined): ChosenA
   const numbers = new Set(files.map(({ number }) => number));
   const from = reached?.number ?? 0;
   const between = [...numbers].filter((number) => number > from && number < next.number);
-  // A lost record may have belonged to the point. Take the next record, which also includes
-  // whatever the lost one deleted.
+  // A record is lost, and it may have been the one for this point. Take the next record, so that no
+  // user or permission returns that the lost one had deleted.
   const hasGap = between.length < next.number - from - 1;
   if (hasGap && series.metadata.firstRevision <= (point?.revision ?? Infinity)) {
     return { series, file: next, isExact: false };
   }
   if (reached === undefined) return undefined;
-  // Take the last file of this version, because passwords from a snapshot are stored later than the
-  // permissions that they belong to.
+  // Take the last record of this auth revision. There may be two, because passwords that are read
+  // from a snapshot are stored later than the permissions that they belong to.
   const file = files.findLast((one) => compareVersions(one, reached) === 0) ?? reached;
   return { series, file, isExact: true };
 }

@@ -1,15 +1,18 @@
 /**
- * A file of changes: lines of JSON, compressed by gzip, so that `zcat` shows what changed.
+ * A file of changes, as `backup stream` writes it: lines of JSON, compressed by gzip, so that
+ * `zcat` shows what changed. `series` names the gapless sequence of files that this one belongs to.
  *
- *   {"format":"etcd-ts changes 1","clusterId":"…","series":"…","first":88121,"last":88190}
- *   {"lease":"694d…","ttl":60}                                    a lease that keys below have
- *   {"at":"…","key":"a","value":"x","createRevision":…,"modRevision":88121,"version":…,"lease":"…"}
- *   {"at":"…","key":"b","modRevision":88122,"deleted":true}
- *   {"sha256":"…"}                                                of all lines before it
+ *     {"format":"etcd-ts changes 1","clusterId":"…","series":"…","first":88121,"last":88190}
+ *     {"lease":"694d…","ttl":60}                         a lease that keys below have
+ *     {"at":"…","key":"a","value":"x","createRevision":…,"modRevision":88121,"version":…}
+ *     {"at":"…","key":"b","modRevision":88122,"deleted":true}
+ *     {"sha256":"…"}                                     the checksum of all lines before it
  *
- * Changes appear in the order in which they were made. Those of one revision were made together and
- * are never in two files. `at` is when the change was received; with `"late":true` it was made at
- * an unknown time before that, and after `since` if given. An encrypted file has the same lines.
+ * A put also has the field `lease` if its key has a lease. Changes appear in the order in which
+ * they were made. The changes of one revision are never split between two files.
+ *
+ * `at` is when the change was received. With `"late":true`, the change was made at an unknown time
+ * before that, but after `since` if that is given. An encrypted file has the same lines.
  */
 import { buffer } from 'node:stream/consumers';
 import type { ReceivedChange } from '../../client/change-feed.ts';
@@ -52,11 +55,16 @@ function changeFields(change: HistoryChange): Fields {
   return { ...bytesField('key', key), modRevision, deleted: true };
 }
 
-/** A file as a listing and its series describe it. */
+/**
+ * What is known of a file before it is read: its name, and the series and revisions in that name.
+ */
 type Listed = Pick<ChangesFile, 'name' | 'series' | 'first' | 'last'>;
 type Stored = Listed & { readonly recipients: readonly string[] };
 
-/** Repeating this is harmless: the same changes get the same name. */
+/**
+ * Stores the changes as one file. Repeating this is harmless, because the same changes get the same
+ * name.
+ */
 export async function writeChanges(
   work: Pick<Work, 'store' | 'encryption'>,
   contents: ChangesContents & { readonly toMs: number },

@@ -1,6 +1,6 @@
 /**
- * How a stream stores its files: lines of JSON and a last one with their SHA-256, either compressed
- * by gzip or encrypted.
+ * How `backup stream` stores its files: as lines of JSON, of which the last has the SHA-256 of the
+ * others. The file is either compressed by gzip or encrypted.
  */
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';

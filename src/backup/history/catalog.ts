@@ -1,4 +1,10 @@
-/** Lists a destination's histories. It reads only names and metadata, so it needs no key. */
+/**
+ * Lists the histories in a destination, the folder or bucket of the backups. It reads only names
+ * and metadata, so it needs no key.
+ *
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. It is
+ * stored as snapshots, and as series: gapless sequences of change files.
+ */
 
 import { type AccessFile, accessFilesIn } from '../destination/access-names.ts';
 import { type Backup, snapshotFile } from '../destination/backups.ts';
@@ -26,7 +32,8 @@ export type Catalog = {
   /** Snapshots and series whose metadata is lost or unreadable. They are in no history. */
   readonly orphans: readonly string[];
   /**
-   * Records of users that have outlived their series, which happens when 0.8.0 prunes the series.
+   * Files of users and roles whose series is gone. Release 0.8.0 leaves them behind when it prunes
+   * a series.
    */
   readonly leftovers: readonly AccessFile[];
 };
@@ -35,7 +42,10 @@ export type CatalogSource = Pick<Store, 'list' | 'readText'>;
 
 const readsAtOnce = 16;
 
-/** Saves, streams and prunes may run meanwhile, so what looks damaged is read once more. */
+/**
+ * Reads the catalog. Other commands may add and remove files meanwhile, so a catalog that looks
+ * damaged is read a second time.
+ */
 export async function readCatalog(store: CatalogSource): Promise<Catalog> {
   const texts = new Map<string, string | undefined>();
   const first = await readOnce(store, texts);
@@ -48,8 +58,8 @@ export async function readCatalog(store: CatalogSource): Promise<Catalog> {
 }
 
 /**
- * Files in `texts` are not read again, because a newer version may name files that the listing
- * lacks.
+ * `texts` caches the metadata files. A cached file is not read again, because its newer version may
+ * name files that were written after the listing.
  */
 async function readOnce(
   store: CatalogSource,

@@ -1,4 +1,10 @@
-/** What a destination can restore: as text for `list`, and as ranges for a stream's report. */
+/**
+ * Describes what can be restored from a folder or bucket of backups: as text for `backup list`, and
+ * as ranges for the report of `backup stream`.
+ *
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. It is
+ * stored as snapshots, and as series: gapless sequences of change files.
+ */
 
 import {
   beginnings,
@@ -41,7 +47,7 @@ export function historyText(all: readonly History[], history: History, asker?: s
   return `${name}: ${facts.filter((one) => one !== '').join('; ')}`;
 }
 
-/** The site and the time of the program that reports. */
+/** The site of the cluster that reports (its namespace and name), and the present time. */
 export type Viewpoint = { readonly site: string | undefined; readonly nowMs: number };
 
 export function summaryOf(
@@ -66,8 +72,8 @@ export function summaryOf(
 }
 
 /**
- * Oldest first. If there are too many histories, those that were given up and have ended are
- * dropped first.
+ * Oldest first. If there are too many histories, those that were replaced or given up, and whose
+ * cluster no longer stores data, are dropped first.
  */
 export function summariesOf(all: readonly History[], from: Viewpoint): readonly HistorySummary[] {
   const summaries = all.filter(({ end }) => end > 0).map((one) => summaryOf(all, one, from));
@@ -103,7 +109,10 @@ export function rangeText(range: HistoryRange): string {
   return `changes of ${clusterID}: ${spanText({ first, last })}, ${fromTime} to ${toTime}`;
 }
 
-/** The ranges in which revisions and times can be restored, each with the gap before it. */
+/**
+ * The ranges in which revisions and times can be restored. `reason` says why there is a gap before
+ * the range, in case there is one.
+ */
 export function rangesOf(history: History): readonly { range: HistoryRange; reason: string }[] {
   const reach = reachOf(history);
   return history.series.filter(hasTimes).flatMap((series) =>
@@ -133,7 +142,8 @@ function rangeOf(history: History, series: Series, span: Span, isStart: boolean)
       Infinity,
     );
   const end = endOf(series);
-  // A merged file can span days, so a snapshot's time (in whole seconds) may be the closer bound.
+  // Small change files are merged into files that can span days. The time of a snapshot (in whole
+  // seconds) may therefore be a closer bound than the time of a file.
   const base = history.backups.find((one) => isIntact(one) && one.metadata.revision >= first);
   const savedMs = Date.parse(base?.metadata.savedAt ?? '') + 1_000;
   const isCloser = isStart && savedMs < receivedMs(first);

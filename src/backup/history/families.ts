@@ -1,14 +1,17 @@
 /**
- * A cluster that was restored from one key prefix of another cluster (a moved tenant) may back up
- * to the destination of that source. Its histories form a family of their own, which neither
- * replaces the source's histories nor competes with them. Otherwise a restore of the latest data
- * could give one tenant's keys in place of all keys. No I/O.
+ * Groups histories into families, without I/O. A history is one unbroken sequence of a cluster's
+ * revisions; a restore begins a new one.
+ *
+ * A tenant is moved by restoring one key prefix of a cluster into a new cluster. The new cluster
+ * may back up to the same folder or bucket as the old one. Its histories then form a family of
+ * their own, which neither replaces the old cluster's histories nor competes with them. Otherwise a
+ * restore of the latest data could give one tenant's keys in place of all keys.
  */
 import type { History } from './histories.ts';
 
 /**
- * The histories in the family of `history`. Without `history`, those of the clusters that were not
- * moved.
+ * The histories in the family of `history`. If `history` is not given, the result has the histories
+ * of all clusters that did not begin as a moved tenant.
  */
 export function familyOf(all: readonly History[], history?: History): readonly History[] {
   const moved = movedIn(all);
@@ -16,7 +19,7 @@ export function familyOf(all: readonly History[], history?: History): readonly H
   return all.filter(({ id }) => moved.get(id)?.clusterId === own?.clusterId);
 }
 
-/** The histories that a cluster's saves and its stream report: those of the cluster's family. */
+/** The histories of a cluster's family. `backup save` and `backup stream` report only these. */
 export function familyOfCluster(all: readonly History[], id: string): readonly History[] {
   const last = all.findLast(({ clusterId }) => clusterId === id);
   return familyOf(all, last);

@@ -1,4 +1,7 @@
-/** Brings the files of a restore plan to this machine, checked and decrypted. */
+/**
+ * Brings the files of a restore plan to this machine, checked and decrypted. A plan is a snapshot,
+ * and the change files that lead from it to the wanted revision.
+ */
 import { createHash } from 'node:crypto';
 import type { LaterHistory } from '../../etcd/db/restore/later-history.ts';
 import type { HistoryChange } from '../../proto/history-change.ts';

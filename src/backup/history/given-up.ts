@@ -1,7 +1,8 @@
 /**
- * A decision not to restore a history: `0002ab3f.2026-12-23T130000.000Z.given-up`. The file name
- * holds the whole decision, so any reader that may list the destination sees it, and a crash leaves
- * either the whole decision or none.
+ * A person's decision not to restore a history, that is, one unbroken sequence of a cluster's
+ * revisions (`backup give-up`). The decision is an empty file such as
+ * `0002ab3f.2026-12-23T130000.000Z.given-up`. The name says everything, so any reader that may list
+ * the backups sees the decision, and a crash cannot leave half of it.
  */
 import type { StoredFile } from '../destination/store.ts';
 

@@ -1,16 +1,22 @@
-/** Groups backups and series into histories, and relates those to each other. No I/O. */
+/**
+ * Groups backups and series into histories, and finds out what the histories share. No I/O.
+ *
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. The
+ * history that was restored is the parent of the new one. A series is a gapless sequence of change
+ * files, which `backup stream` writes between snapshots.
+ */
 import { type Backup, isIntact } from '../destination/backups.ts';
 import { type HistoryRecord, historyId, numberOf } from '../destination/record.ts';
 import { endOf, hasBegun, type Series } from '../destination/series.ts';
 
 export type History = HistoryRecord & {
-  /** By revision. */
+  /** Sorted by revision. */
   readonly backups: readonly Backup[];
-  /** By the revision at which they end. */
+  /** Sorted by the revision at which they end. */
   readonly series: readonly Series[];
   /** The last revision that was stored, even if it cannot be restored now; 0 for none. */
   readonly end: number;
-  /** When a person last gave this history up. */
+  /** When a person last marked this history as not to be restored (`backup give-up`). */
   readonly givenUpMs?: number | undefined;
 };
 
@@ -86,8 +92,9 @@ function add(history: Growing, item: Item): Growing {
 }
 
 /**
- * Within one second, a series comes after the backup that is its base, and before a backup that it
- * saves itself.
+ * Orders items by time. Times have whole seconds, so ties are broken: a series that starts from an
+ * existing backup (`base`) comes after a backup of the same second, and any other series comes
+ * before it.
  */
 function byTime(a: Item, b: Item): number {
   const timeOf = (item: Item): number =>
@@ -97,12 +104,15 @@ function byTime(a: Item, b: Item): number {
   return timeOf(a) - timeOf(b);
 }
 
-/** The reasons with which 0.2.0 began a series after the cluster's revisions had changed. */
+/**
+ * Matches the reasons that release 0.2.0 gave for a new series when the cluster's revisions no
+ * longer continued the stored ones.
+ */
 const otherRevisions = /is another one than before$|and was at \d+ before$/;
 
 /**
- * Groups the files of 0.2.0, which name no history. Taken in order of time, they belong to one
- * history for as long as their revisions rise.
+ * Whether an item of release 0.2.0, whose metadata names no history, continues this history. Taken
+ * in order of time, such items belong to one history for as long as their revisions rise.
  */
 function continues(item: Item, { end, series }: History): boolean {
   if (!('isWhole' in item)) {

@@ -1,7 +1,14 @@
 /**
- * Finds the history of a running cluster, and begins a new history if the cluster has none. In
- * doubt it begins a new history. That only costs a question at the restore, while a wrong guess
- * would restore the wrong data.
+ * Finds the history of a running cluster, and begins a new history if the cluster has none. A
+ * history is one unbroken sequence of a cluster's revisions; a restore begins a new one. In doubt,
+ * a new history is begun. That only makes a later restore ask which history to take, while a wrong
+ * guess would restore the wrong data.
+ *
+ * The evidence is of three kinds:
+ * - An origin is what an etcd-ts member records when its data directory is made: an id, and a kind
+ *   such as `founded` or `restored`.
+ * - A mark is stored with each backup. It has the cluster's revision, term and origins.
+ * - The HashKV of a backup can be compared with the member's at the same revision.
  */
 import { isIntact } from '../destination/backups.ts';
 import {
@@ -18,21 +25,31 @@ import type { Catalog } from './catalog.ts';
 import { familyOf } from './families.ts';
 import { emptyHistory, endsOf, type History } from './histories.ts';
 
-/** Each comparison makes the member read all its keys. */
+/**
+ * How many backups are compared by hash in search of the history that a new one branched from. Each
+ * comparison makes the member read all its keys.
+ */
 const parentTriesMax = 4;
-/** Time enough for a pod to be replaced. A member that stays down must not prevent backups. */
+/**
+ * How long `identify` waits for the founder, the cluster's first member. This is time enough for a
+ * pod to be replaced. A member that stays down must not prevent backups.
+ */
 const founderWait = { msMax: 120_000, pauseMs: 5_000 };
 
-/** `catalog` must be read before the probe, or it may be ahead of the cluster. */
+/**
+ * The stored histories, and what a member says now. `catalog` must be read first, or it may have
+ * revisions that are newer than the member's answer.
+ */
 type Look = { readonly catalog: Catalog; readonly seen: MemberProbe };
 
 /**
  * Finds the cluster's history, or returns the record for a new history. `left` names a history that
  * the cluster is known to have left.
  *
- * Only the founder's origin names the source of a restore, and the operator restarts the founder
- * once. A record that is written during that restart would have no parent, and would stay a fork,
- * so this waits for the founder.
+ * After a restore, only the founder's origin names the history that was restored, and the operator
+ * restarts the founder once. A record that is written during that restart would name no parent
+ * history, and later restores could not tell that it continues the old one. So this function waits
+ * for the founder.
  */
 export async function identify(
   { clock, stop, say }: Work,
@@ -74,7 +91,8 @@ async function identifyBy(
     clusterId,
     ...Object.values(mark.origins).toSorted().slice(0, 1),
   );
-  // Data that is put back from a copy still has the origin of the history in which it was copied.
+  // Data that is put back from a copy of the disk still has the origin of the history in which it
+  // was copied. That origin says nothing about how the new history began.
   const isCopy = sharesOrigin(own.filter((one) => !isDoubtful(one)).flatMap(marksOf), seen);
   const origins = isCopy ? [] : seen.origins;
   const origin = origins.find(({ kind }) => kind !== 'unknown');
@@ -109,8 +127,9 @@ export function judge(
 ): 'same' | 'other' | 'needs-proof' {
   if (contradicts(marks, end, seen)) return 'other';
   if (sharesOrigin(marks, seen)) return 'same';
-  // If a member of this history had restored, moved or forced its data, the marks would have its
-  // origin. A founder's origin may be missing from them, because the founder was down.
+  // If a member of this history had restored, moved or forced its data (as `--force-new-cluster`
+  // does), the marks would have that member's origin. A founder's origin may be missing from them,
+  // because the founder was down.
   const kinds = seen.origins.map(({ kind }) => kind);
   if (['restored', 'moved', 'forced'].some((kind) => kinds.includes(kind))) return 'other';
   // Go etcd has no origins. Once it has compacted, no hash can be compared either, so it is enough

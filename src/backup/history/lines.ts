@@ -1,9 +1,14 @@
 /**
  * Decides which histories are current, and which clusters run side by side. No I/O.
  *
- * A restored cluster continues the history that it was restored from, and the two form a line. A
- * restore drill looks just like a real rebuild, except that the original cluster lives on. So a
- * history of another cluster counts as replaced only if it seems to have ended.
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. A
+ * history is current if it is a candidate for a restore of the latest data. A site is a cluster's
+ * namespace and name. A stream is the process `backup stream`, which watches a cluster and stores
+ * its changes.
+ *
+ * A restored cluster continues the history that it was restored from. A restore that is only a
+ * drill looks just like a real one, except that the original cluster lives on. So a history of
+ * another cluster counts as replaced only if it seems to have ended.
  */
 import { maybeSite } from '../../base/reports/backup-site.ts';
 import { endOf } from '../destination/series.ts';
@@ -15,17 +20,21 @@ const minuteMs = 60_000;
 const roundingMs = 1_000;
 /** An idle stream records its time every 15 minutes. */
 const silenceMsMin = 20 * minuteMs;
-/** For a cluster with too few snapshots to show their interval: a day, plus time for the backup. */
+/**
+ * How long a cluster may store nothing and still count as running, if it has too few snapshots to
+ * show their interval: a day, plus time for the backup.
+ */
 const silenceMsDefault = 26 * 60 * minuteMs;
 
 /**
- * The histories that hold data, and were neither replaced nor given up. If there are several, the
- * destination has a fork. `site` is the site of the cluster that asks.
+ * The histories that hold data, and were neither replaced nor given up with `backup give-up`. If
+ * there are several, a restore has to ask which one to take. `site` is the site of the cluster that
+ * asks.
  */
 export function currentOf(histories: readonly History[], site?: string): readonly History[] {
   const kept = histories.filter(({ end, givenUpMs }) => end > 0 && givenUpMs === undefined);
-  // An ancestor counts even if it was given up, or the histories that it replaced would be current
-  // again.
+  // `inLine` also gets the ancestors of the kept histories. An ancestor counts even if it was given
+  // up, or the histories that it replaced would be current again.
   const inLine = new Set(kept.map(({ id }) => id));
   for (const { id, parent } of histories.toReversed()) {
     if (parent !== undefined && inLine.has(id)) inLine.add(parent.history);
@@ -46,7 +55,8 @@ export function currentAmong(histories: readonly History[]): readonly History[] 
 
 function replaces(newer: History, older: History, site: string | undefined): boolean {
   const isSameCluster = newer.clusterId === older.clusterId;
-  // A cluster that was never written to is no alternative to its successor, and replaces nothing.
+  // A history at revision 1 was never written to. Any later history of its cluster replaces it, and
+  // it replaces no other.
   if (older.end === 1 && isSameCluster) return newer.id > older.id && newer.end > 0;
   if (newer.end === 1 || (newer.replaces[older.id] ?? 0) < older.end) return false;
   if (isSameCluster) return true;
@@ -54,13 +64,15 @@ function replaces(newer: History, older: History, site: string | undefined): boo
   if (siteOf(older) === siteOf(newer)) return true;
   // A copy at another site never takes the place of the data of the site that asks.
   if (site !== undefined && siteOf(older) === site) return false;
-  // Between snapshots a cluster is silent anyway, so only a stream's silence shows a loss.
+  // A cluster at another site has replaced the older one only if that is known to have ended.
+  // Between snapshots a cluster stores nothing anyway, so only the silence of a stream shows that.
   const hasAll = newer.parent?.history !== older.id || newer.parent.revision >= older.end;
   return hasAll && isStreamed(older);
 }
 
 /**
- * Whether another cluster has stored data at the same time as this history's, and both still do.
+ * Whether this history's cluster and another cluster have stored data during the same period, and
+ * both still store data.
  */
 export function isConcurrent(all: readonly History[], history: History, nowMs: number): boolean {
   const overlaps = (other: History): boolean =>

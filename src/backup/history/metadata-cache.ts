@@ -2,12 +2,16 @@ import type { CatalogSource } from './catalog.ts';
 
 type Entry = { readonly stamp: string; readonly seenMs: number; text?: string | undefined };
 
-/** A bucket's times have whole seconds, so a fresh file may change again under the same stamp. */
+/**
+ * A bucket's times have whole seconds, so a fresh file may change again under the same stamp (its
+ * size and time).
+ */
 const settleMs = 2_000;
 
 /**
- * Rereads metadata only if the listing shows another size or time. A stream reads its catalog
- * every minute, and each request to a bucket costs money. Only the last listing's files are kept.
+ * Rereads metadata only if the listing shows another size or time. `backup stream` reads the
+ * metadata of all backups every minute, and each request to a bucket costs money. Only the last
+ * listing's files are kept.
  */
 export function withMetadataCache(store: CatalogSource, monotonicMs: () => number): CatalogSource {
   let entries = new Map<string, Entry>();

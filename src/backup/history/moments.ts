@@ -1,4 +1,10 @@
-/** Finds the revision that a history had at a time, by the clock of its stream. */
+/**
+ * Finds the revision that a cluster had at a given time. The times are those at which `backup
+ * stream` received the changes, by its own clock.
+ *
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. Its
+ * changes are stored in series: gapless sequences of files.
+ */
 import { isIntact } from '../destination/backups.ts';
 import { type ChangesFile, endOf, hasTimes, type Series } from '../destination/series.ts';
 import { readChanges } from '../format/changes-file.ts';
@@ -20,7 +26,8 @@ export async function momentsAt(
   for (const one of series.filter(hasTimes)) {
     if (Date.parse(one.metadata.startedAt) > atMs || endOf(one).atMs < atMs) continue;
     const found = await revisionsIn(work, one, atMs);
-    // Past that revision the time belongs to a history that was not asked for.
+    // Revisions above `most` were written after the wanted history had branched off from this one,
+    // so they do not count.
     if (Math.min(...found) <= most) revisions.push(...found);
   }
   return revisions;
@@ -48,7 +55,8 @@ async function revisionsIn(work: Work, series: Series, atMs: number): Promise<re
   const next = changes.findIndex((change) => change.atMs > atMs);
   if (next <= 0) assertNoGap(file.first - 1);
   const revision = Math.max(known, changes[next - 1]?.modRevision ?? 0);
-  // The change after that revision tells whether the stream was keeping up.
+  // The next change shows whether the stream was keeping up at that time. If it arrived late, it
+  // may have been made before the time, and so its revision fits too.
   const later = files.find(({ first, last }) => first <= revision + 1 && last > revision);
   if (later === undefined)
     return isAtFileEnd || endOf(series).revision === revision ? [revision] : [];
@@ -56,7 +64,8 @@ async function revisionsIn(work: Work, series: Series, atMs: number): Promise<re
   const rest = all.filter((one) => one.modRevision > revision);
   const sure = rest.findIndex(({ isLate, sinceMs = -Infinity }) => !isLate || sinceMs >= atMs);
   const unsure = (sure === -1 ? rest : rest.slice(0, sure)).slice(-1);
-  // 0.2.0 went on in the same series when its clock went back.
+  // Release 0.2.0 went on in the same series when its clock went back, so a later file may have
+  // this time again.
   const again = files.slice(at).filter((one) => one.toMs <= atMs && one.last > file.last);
   return [
     revision,

@@ -1,4 +1,10 @@
-/** Decides from file names and metadata which revisions can be restored, and from what. */
+/**
+ * Decides from file names and metadata which revisions can be restored, and from what.
+ *
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. It is
+ * stored as backups (snapshots), and as series: gapless sequences of change files, which `backup
+ * stream` writes.
+ */
 import { type Backup, isIntact } from '../destination/backups.ts';
 import {
   byRevision,
@@ -21,7 +27,8 @@ export type PlanFile = ChangesFile & {
 export type RestorePlan = {
   readonly backup: Backup;
   /**
-   * The files overlap the snapshot by one revision, which proves that both are of the same history.
+   * The files begin with the snapshot's own revision. Comparing that revision proves that the files
+   * and the snapshot belong to the same history.
    */
   readonly files: readonly PlanFile[];
   /**
@@ -66,8 +73,8 @@ function continuesAt({ first, last, isFirstPartial }: PlanFile, next: number): b
 
 /**
  * Returns a function that gives the revisions which can be restored from a backup. The snapshot has
- * the revisions since its compaction, and a chain of change files adds the later revisions. The
- * chains of all backups share their ends, so the ends are computed only once.
+ * the revisions since its compaction, and a chain of change files adds the later revisions. Where a
+ * chain ends does not depend on the backup that it starts from, so the ends are computed only once.
  */
 export function spansWith(files: readonly PlanFile[]): (backup: Backup) => Span {
   /** For each file, the last revision of the chain that contains the file. */
@@ -133,7 +140,8 @@ export function plansTo(history: History, toRevision: number): readonly RestoreP
     }));
   const proof = chainOf(files, toRevision, toRevision);
   const cut = after.map((backup) => ({ backup, files: proof, toRevision }));
-  // Only a backup whose metadata names its history may be used without the overlapping file.
+  // If the file that would prove the history cannot be used, a backup may be restored without it,
+  // but only if the backup's metadata names its history.
   const unproved = after
     .filter(({ metadata }) => proof.length > 0 && metadata.history !== undefined)
     .map((backup) => ({ backup, files: [], toRevision }));

@@ -1,4 +1,10 @@
-/** Decides which backups and changes are no longer needed, and removes them. */
+/**
+ * Decides which backups and changes are no longer needed, and removes them.
+ *
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. A
+ * history is current unless a later one has replaced it. A series is a gapless sequence of change
+ * files, which `backup stream` writes between snapshots.
+ */
 
 import { durationMs } from '../../base/text/duration.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
@@ -43,7 +49,7 @@ function parseAge(text: string): number {
 export type KeepRules = Keep & {
   readonly clusterId: string;
   readonly nowMs: number;
-  /** The name of the backup just made. */
+  /** The name of the backup that was just saved. It is always kept. */
   readonly made?: string;
 };
 
@@ -51,9 +57,9 @@ export type KeepRules = Keep & {
 export type Removal = { readonly backups: readonly Backup[]; readonly changes: readonly string[] };
 
 /**
- * Like `prunable`, but first reads the newest backup that each pruned history keeps. Damage that
- * does not change a file's size shows only on reading, and pruning would otherwise remove the last
- * good backup.
+ * Like `prunable`, but first reads the newest backup that will remain in each history that loses
+ * backups. Damage that does not change a file's size shows only on reading, and pruning would
+ * otherwise remove the last good backup.
  */
 export async function planRemoval(
   work: Work,
@@ -86,9 +92,9 @@ export async function planRemoval(
 }
 
 /**
- * Each current history keeps `keep` backups. Replaced histories share what is left of that number.
- * They also keep their last intact and their last verified backup, unless a newer history contains
- * their data.
+ * Applies the retention rules. Each current history keeps `keep` backups. Replaced histories share
+ * what is left of that number. A replaced history also keeps its last intact and its last verified
+ * backup, unless a newer history contains its data.
  */
 export function prunable(all: readonly History[], rules: KeepRules): Removal {
   const own = all.filter(({ clusterId }) => clusterId === rules.clusterId);
@@ -146,14 +152,15 @@ function prunableChanges(
     const first = isInUse && one === series.at(-1) ? Math.min(oldest, end) : oldest;
     const old = one.files.filter(({ last }) => last < first).map(({ name }) => name);
     if (end >= first) return [...old, ...prunableAccess(one.access, first)];
-    // The metadata refers to a record of users, so the metadata is removed first. If this process
-    // is killed in between, the next removal deletes the records.
+    // The series' metadata names a file of users and roles, so the metadata is removed first. If
+    // this process is killed in between, the next removal deletes those files.
     return [...old, one.name + seriesSuffix, ...one.access.map(({ name }) => name)];
   });
 }
 
 /**
- * All files of one history except its record, which stays so that its number is never used again.
+ * All files of one history except its record (such as `0002.history`), which stays so that its
+ * number is never used again.
  */
 export function removalOfHistory(history: History): Removal {
   return { backups: history.backups, changes: prunableChanges(history, [], false) };

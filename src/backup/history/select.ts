@@ -1,4 +1,10 @@
-/** Resolves every way to ask for a restore to one history and revision, or refuses. */
+/**
+ * Resolves every way to ask for a restore to one history and revision, or refuses.
+ *
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. A
+ * destination, the folder or bucket of the backups, may hold several histories. A history is
+ * current unless a later one has replaced it, or a person has given it up with `backup give-up`.
+ */
 
 import { describeHistory } from '../../base/reports/history-summary.ts';
 import type { RestoreChoice, RestoreRefusal } from '../../base/reports/restore-refusal.ts';
@@ -29,13 +35,17 @@ export type Wanted = {
   readonly name?: string | undefined;
   readonly clusterId?: string | undefined;
   readonly history?: string | undefined;
-  /** `snapshot`, or the name of a record of users. By default the restore point decides. */
+  /**
+   * Where the users and roles come from: `snapshot`, or the name of a file of users that `backup
+   * stream` wrote. By default they are taken as they were at the restored revision or time.
+   */
   readonly usersFrom?: string | undefined;
   /** Only the keys with this prefix are taken. It does not narrow the choice. */
   readonly keyPrefix?: string | undefined;
   /**
-   * If set, several clusters are ambiguous even when only the newest snapshot is wanted, because
-   * that snapshot may come from a restore drill.
+   * Set if no person sees the warnings. Backups of several clusters are then refused even when only
+   * the newest snapshot is wanted, because that snapshot may come from a cluster that was restored
+   * as a test.
    */
   readonly isUnattended?: boolean;
 };
@@ -43,7 +53,10 @@ export type Wanted = {
 export type Choice = {
   readonly history: History;
   readonly revision: number;
-  /** The best plan first; never empty. All plans lead to the same data. */
+  /**
+   * The ways to restore the revision, each a snapshot with change files. The best plan comes first,
+   * and there is at least one. All plans lead to the same data.
+   */
   readonly plans: readonly RestorePlan[];
   readonly warnings: readonly string[];
   /** Set if the newest data was asked for, but another history has begun or stored data later. */
@@ -206,8 +219,9 @@ function scopeOf(work: Work, catalog: Catalog, wanted: Wanted): Scope {
 
 /**
  * Refuses a request that fits several clusters. For the newest data, only the current histories
- * count. A revision is ambiguous across clusters. So is a time, unless each cluster was restored
- * from the previous cluster: `atTime` then refuses only if two clusters cover that time.
+ * count. A revision number does not say which cluster is meant. Neither does a time, unless each
+ * cluster was restored from the previous cluster: `atTime` then refuses only if two clusters cover
+ * that time.
  */
 function assertOneCluster(scope: Scope, wanted: Wanted): void {
   const { point, isUnattended } = wanted;
@@ -321,7 +335,8 @@ async function atTime(scope: Scope, atMs: number): Promise<Choice> {
     const shares = allowed.map((one) => sharedWith(all, one, source.id));
     if (shares.every((shared) => shared === 0)) continue;
     for (const revision of await momentsAt(work, source, atMs, Math.max(...shares))) {
-      // Histories that share a revision may have had different users at it.
+      // Prefer the history in which the time was found. Another history with the same revision may
+      // have had different users at that revision.
       const own = allowed.find(({ id }) => id === source.id);
       const history = own ?? allowed[shares.findIndex((shared) => shared >= revision)] ?? source;
       found.set(`${historyOfRevision(all, source, revision)} ${revision}`, { history, revision });
@@ -340,7 +355,7 @@ async function atTime(scope: Scope, atMs: number): Promise<Choice> {
   );
 }
 
-/** Takes the restore plans of every history that shares this revision. */
+/** Collects the ways to restore a revision, from every history that shares it. */
 function reach({ all }: Scope, history: History, revision: number): Choice {
   const maker = historyOfRevision(all, history, revision);
   const others = all.filter((one) => {

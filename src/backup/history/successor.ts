@@ -2,9 +2,12 @@ import { type History, sharedWith } from './histories.ts';
 import { currentOf, lastStoredMs } from './lines.ts';
 
 /**
- * The current history that continues a cluster from this revision or from a later revision. Data at
- * that revision then holds nothing that the history lacks. If there are several such histories,
- * this is the last written.
+ * Finds the current history that branched from a cluster at `revision` or later. Data of that
+ * cluster at `revision` then holds nothing that the history lacks. If there are several such
+ * histories, returns the one that was written last.
+ *
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. A
+ * history is current unless it was replaced or given up (lines.ts).
  */
 export function successorOf(
   all: readonly History[],
@@ -12,7 +15,8 @@ export function successorOf(
   revision: number,
 ): History | undefined {
   const own = all.filter((one) => one.clusterId === clusterId);
-  // A recovery keeps the cluster's ID, so the data may itself belong to such a later history.
+  // Recovery from a lost quorum begins a new history but keeps the cluster's ID. The caller's data
+  // may itself belong to such a history, which is then not its successor.
   const isOwn = (one: History): boolean => own.includes(one) && one.end <= revision;
   const continues = (later: History): boolean =>
     own.some((one) => one.id < later.id && sharedWith(all, later, one.id) >= revision);

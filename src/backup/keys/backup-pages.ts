@@ -1,4 +1,7 @@
-/** The keys under a prefix at a point in the backups, joined from a snapshot and its changes. */
+/**
+ * Reads the keys under a prefix from backups, as they were at a given revision or time. They are
+ * put together from a snapshot and the change files that follow it.
+ */
 
 import { readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -38,7 +41,8 @@ export const fromFlags: readonly Flag[] = [
 export type BackupPoint = { readonly store: Store; readonly wanted: Wanted };
 
 /**
- * Returns undefined without `--from`. In that case every selector flag except `ownFlag` is refused.
+ * Reads the flags that choose a backup, revision or time. Returns undefined if `--from` is not
+ * given, and then refuses each of those flags except `ownFlag`.
  */
 export async function backupPointOf(call: Call, ownFlag = ''): Promise<BackupPoint | undefined> {
   const { flags } = call;
@@ -52,13 +56,13 @@ export async function backupPointOf(call: Call, ownFlag = ''): Promise<BackupPoi
   if (given !== undefined && name !== undefined) {
     throw badArguments('--from names a backup already: leave out --backup');
   }
-  // Take the users from the snapshot, although none is exported. The stream's records of users
-  // would put other tenants' user names into warnings.
+  // No users are exported, but a restore needs a source for them, so take the snapshot's. Reading
+  // the users that `backup stream` recorded would put other tenants' user names into warnings.
   return { store, wanted: wantedOf(flags, given ?? name, 'snapshot') };
 }
 
 export type BackupPages = {
-  /** Can be read once. */
+  /** The keys in order. The pages can be iterated only once. */
   readonly pages: AsyncIterable<KeyPage>;
   /** The public keys that the backup and its changes are encrypted to. */
   readonly recipients: readonly string[];
@@ -92,8 +96,8 @@ export async function backupPages(
 }
 
 /**
- * The records of the live keys, in the order of their revisions. The file stays readable through
- * its handle after it is deleted.
+ * A temporary file with the KeyValues of the live keys, in the order of their revisions. It stays
+ * readable through its handle after it is deleted.
  */
 type Spool = {
   readonly file: FileHandle;

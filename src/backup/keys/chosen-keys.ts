@@ -18,15 +18,15 @@ export class ChosenKeys {
   /** The prefix in the cluster. */
   readonly to: Uint8Array;
   /**
-   * Checks for keys of neighbouring prefixes under the target prefix. It sees the chosen keys here.
-   * A caller that deletes keys must also show it the keys of the cluster.
+   * Checks for keys of neighbouring prefixes, as `/ab/x` is for the target prefix `/a`. This class
+   * shows it the chosen keys. A caller that deletes keys must also show it the keys of the cluster.
    */
   readonly neighboursInCluster: Neighbours;
   readonly #neighboursInFile: Neighbours;
   readonly #from: Uint8Array;
   readonly #exported: Uint8Array;
   readonly #isFiltered: boolean;
-  /** The counts are those of the last pass over the file. */
+  /** These counts start again each time that `of` reads the file. */
   #taken = 0;
   #leftOut = 0;
   #firstLeftOut = '';
@@ -73,7 +73,7 @@ export class ChosenKeys {
 
   /**
    * Whether the file covers the prefix, so that a key that the file lacks should not exist. Valid
-   * only after a pass over the file.
+   * only after `of` has read the whole file.
    */
   get coversPrefix(): boolean {
     return this.#whyNotCovered() === undefined;

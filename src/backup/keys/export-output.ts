@@ -29,8 +29,8 @@ export async function exportOutput(
   stop: AbortSignal,
 ): Promise<ExportOutput> {
   if (typeof path !== 'string') {
-    // The size is unknown, so the smallest part size is used, which allows up to 80 GB. An existing
-    // object is never overwritten.
+    // The export's size is unknown, so the upload uses the smallest parts, which allow an object of
+    // up to 80 GB. An existing object is never overwritten.
     const how = { bytes: 0, about: {}, stop };
     return { isTerminal: false, write: (chunks) => path.store.write(path.name, chunks, how) };
   }
@@ -72,7 +72,8 @@ export async function exportOutput(
 export async function refuseEncryptedPlace(path: string | CloudFile): Promise<void> {
   if (path === '-') return;
   const isLocal = typeof path === 'string';
-  // Read errors are ignored, because an export does not need the right to read its destination.
+  // Read errors are ignored, because an export does not need the right to read the place that it
+  // writes to.
   if (isLocal && (await isEncrypted(path).catch(() => false))) {
     throw new KeyMissing(`${path} is encrypted`);
   }

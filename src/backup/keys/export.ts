@@ -67,7 +67,7 @@ async function runExport(call: Call): Promise<void> {
     if (mayLackKey(call, encryption)) await refuseEncryptedPlace(path);
     const prefix = bytesOf(flags.text('prefix'));
     // What was written to standard output cannot be taken back, so look for keys of neighbouring
-    // prefixes before the first key is written.
+    // prefixes (`/ab/x` for the prefix `/a`) before the first key is written.
     const neighbours = new Neighbours(prefix, flags.isOn(neighboursFlag.name));
     let pages: AsyncIterable<KeyPage>;
     if (point === undefined) {

@@ -16,7 +16,10 @@ export type ImportInput = {
   /** The plain content, from its start. */
   readonly read: () => AsyncIterable<Uint8Array>;
   readonly close: () => Promise<void>;
-  /** Public keys whose owners can read the source, if that is encrypted. */
+  /**
+   * If the input is encrypted: the public keys to which a copy of it may be encrypted, because
+   * their owners can read the input.
+   */
   readonly recipients?: readonly string[];
 };
 

@@ -47,7 +47,10 @@ const attemptsMax = 10;
  * cluster.
  */
 const batchesAheadMax = 1;
-/** A placeholder revision: the key table needs one for each record. */
+/**
+ * `KeyTable` needs a revision for each key. It serves only as a set of keys here, so all get this
+ * one.
+ */
 const placeholder = { main: 1, sub: 0 };
 
 /** Compares the keys of a file with those of a cluster, and writes them. */
@@ -162,7 +165,8 @@ export class ImportedKeys {
       try {
         if ((await writeIfUnchanged(this.#connection, writes)) !== undefined) return;
       } catch (error) {
-        // The lease of an earlier batch has expired during a long import.
+        // A lease that was granted for an earlier batch has expired during a long import. The next
+        // attempt grants a new one.
         if (!hasEtcdError(error, 'LeaseNotFound') || attempt === attemptsMax) throw error;
         this.#leases.forget(leases);
       }

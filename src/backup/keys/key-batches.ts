@@ -28,7 +28,7 @@ export function operationsMaxOf(flags: FlagValues): number {
   return count;
 }
 
-/** A put, or without a value a deletion. */
+/** A put, or a deletion if `value` is absent. */
 export type KeyWrite = {
   readonly key: Uint8Array;
   readonly value?: Uint8Array;

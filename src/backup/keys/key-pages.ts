@@ -1,5 +1,6 @@
 /**
- * The keys under a prefix at one revision, page by page, and the lines that an export has for them.
+ * Reads the keys under a prefix at one revision, page by page, and turns the pages into the lines
+ * of an export.
  */
 import { afterKey, prefixEnd } from '../../base/bytes.ts';
 import { CallError, received } from '../../client/call-error.ts';

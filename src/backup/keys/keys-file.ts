@@ -2,12 +2,12 @@
  * Exported keys: lines of JSON in UTF-8.
  *
  *   {"format":"etcd-ts keys 1","clusterId":"…","revision":88121,"prefix":"/tenants/a/"}
- *   {"key":"/tenants/a/x","value":"text","createRevision":…,"modRevision":…,"version":…}
- *   {"key":"/tenants/a/y","valueBase64":"/w==","createRevision":…,…,"lease":"…","ttl":60}
- *   {"end":true,"keys":2}
+ * {"key":"/tenants/a/x","value":"text","createRevision":…,"modRevision":…,"version":…}
+ * {"key":"/tenants/a/y","valueBase64":"/w==","createRevision":…,…,"lease":"…","ttl":60}
+ * {"end":true,"keys":2}
  *
  * Lines may be taken out, changed or added by hand, also after the closing line. The header and the
- * closing line must be there: without the latter the file was cut short.
+ * closing line must be there: a file without the closing line counts as cut short.
  */
 import { isUtf8 } from 'node:buffer';
 import {

@@ -1,4 +1,7 @@
-/** Where a rewind gets the keys that it goes back to: the live history, a file, or backups. */
+/**
+ * A rewind gives the keys under a prefix their earlier values again. This file gets those values:
+ * from an old revision of the running cluster, from an exported file, or from backups.
+ */
 import { hasEtcdError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import type { Wanted } from '../history/select.ts';
@@ -15,7 +18,10 @@ export type OldState = {
    * time.
    */
   readonly name?: string;
-  /** Set for a local file, which may be the undo file of an unfinished rewind. */
+  /**
+   * Set for a local file. That may be the undo file of an unfinished rewind, which has the keys as
+   * they were before that rewind.
+   */
   readonly path?: string;
   /**
    * Opens the old keys as an export. If the result has `recipients`, the undo file is encrypted to

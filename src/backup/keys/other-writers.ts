@@ -1,4 +1,7 @@
-/** Finds out whether another client has changed the keys of a rewind since they were read. */
+/**
+ * Finds out whether another client has changed the keys of a rewind since they were read. A rewind
+ * gives the keys under a prefix their earlier values again.
+ */
 import { quoted } from '../../base/text/go-text.ts';
 import { plural } from '../../base/text/plural.ts';
 import type { Connection } from '../../client/connection.ts';

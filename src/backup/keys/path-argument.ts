@@ -8,8 +8,8 @@ export type CloudFile = { readonly store: Store; readonly name: string };
 
 /**
  * The only argument of `export` and `import`: a local path, `-`, or an object in a cloud. With
- * `hasDestination`, the command also names a backup destination, so cloud flags are allowed beside
- * a local path.
+ * `hasDestination`, the command also reads backups (`--from`), so cloud flags are allowed beside a
+ * local path.
  */
 export async function pathArgument(
   { args, flags, session }: Call,

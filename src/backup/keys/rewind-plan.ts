@@ -1,4 +1,7 @@
-/** What a rewind changes. It holds the name and a digest of every key, and no value. */
+/**
+ * Plans a rewind, which gives the keys under a prefix their earlier values again. The plan holds
+ * the name of every key and a digest of its value, but not the value itself.
+ */
 import { hash } from 'node:crypto';
 import { latin1Text } from '../../base/bytes.ts';
 import { quoted } from '../../base/text/go-text.ts';
@@ -8,8 +11,9 @@ import type { KeyWrite } from './key-batches.ts';
 import type { KeyToImport } from './keys-file.ts';
 
 /**
- * `shrink` includes a new value of the same length. `skip` is for a key that had a lease or has one
- * now.
+ * What the rewind does to one key. `shrink` and `grow` put back an old value that is shorter or
+ * longer than the present one; the same length counts as `shrink`. `skip` is for a key that had a
+ * lease or has one now.
  */
 export type Step = 'delete' | 'shrink' | 'grow' | 'create' | 'same' | 'skip';
 

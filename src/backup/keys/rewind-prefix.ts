@@ -1,6 +1,9 @@
 /**
  * Gives the keys under a prefix their old values, as new revisions. `etcd-ts backup rewind` and the
  * kubectl plugin both call `rewindPrefix`.
+ *
+ * Before it writes, a rewind exports the present keys to the undo file. A rewind to that file takes
+ * the first rewind back.
  */
 
 import { systemClock } from '../../base/clock.ts';
@@ -42,12 +45,15 @@ export type Rewind = {
   readonly confirm: () => Promise<boolean>;
   /** The command that undoes the rewind, without `--file` and `--undo-file`. */
   readonly undoCommand: string;
-  /** How long the prefix must have been free of writes by other clients. */
+  /** How long no other client must have written to the prefix before the rewind begins. */
   readonly quietMs?: number;
   readonly operationsMax?: number;
 };
 
-/** Longer than the two seconds at which Kubernetes' controllers renew their leadership. */
+/**
+ * Longer than the two seconds after which Kubernetes' controllers renew their leadership, so that
+ * such a client is noticed.
+ */
 export const quietMsDefault = 3_000;
 
 type Compared = Expected &
@@ -56,7 +62,10 @@ type Compared = Expected &
     readonly quietAtMs: number;
   };
 
-/** The undo file is encrypted to `work.encryption.recipients`, or else as the old state is. */
+/**
+ * Runs a rewind. The undo file is encrypted to `work.encryption.recipients`. If there are none, it
+ * is encrypted to the same public keys as the backup or file that the old keys come from.
+ */
 export async function rewindPrefix(work: KeysWork, rewind: Rewind): Promise<void> {
   const { undoPath, old: wanted } = rewind;
   const prefix = Buffer.from(rewind.prefix ?? []).toString('hex');
@@ -166,7 +175,7 @@ async function decide(
   if (rewind.old.path !== undefined) await finishRewindOf(rewind.old.path, header);
 }
 
-/** The codes of refusals that come before a transaction is applied. */
+/** A transaction that is refused with one of these codes has not been applied. */
 const refusals: readonly number[] = [
   Code.invalidArgument,
   Code.permissionDenied,

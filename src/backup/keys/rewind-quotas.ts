@@ -1,4 +1,7 @@
-/** Refuses a rewind that a prefix's quota would stop half way. */
+/**
+ * Refuses a rewind that a prefix's quota would stop half way. A rewind gives the keys under a
+ * prefix their earlier values again.
+ */
 import { latin1Text, utf8Bytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { quotaBytesPerKey } from '../../base/reports/prefix-quotas.ts';

@@ -1,10 +1,13 @@
 /**
- * The files of a rewind. All are private, and durable before its first write.
+ * The files of a rewind, which gives the keys under a prefix their earlier values again. Only their
+ * owner can read the files, and they are on disk before the first key is written. PATH is the value
+ * of `--undo-file`. A run is one invocation of the command; an interrupted rewind is finished by a
+ * second run.
  *
- *   PATH              an export of the keys before the rewind; never replaced
- *   PATH.target       an export of the keys that it goes back to, which a compaction may take
- *   PATH.unfinished   marks PATH as that of a rewind that has not ended
- *   PATH.REVISION     the keys before a repeated run that overwrites other clients' changes
+ * - PATH, the undo file: an export of the keys before the rewind. It is never replaced.
+ * - PATH.target: an export of the earlier keys, in case a compaction removes them from etcd.
+ * - PATH.unfinished, the mark: says that the rewind has not ended.
+ * - PATH.REVISION: an export of the keys before a later run that overwrites other clients' changes.
  */
 import { createHash } from 'node:crypto';
 import { constants, createReadStream, existsSync, lstatSync } from 'node:fs';
@@ -31,14 +34,18 @@ type Mark = {
   /** The revision and the checksum of the undo file. */
   readonly revision: number;
   readonly sha256: string;
-  /** The request for which PATH.target was read, and the revision of that file. */
+  /**
+   * What the user asked to go back to, for which PATH.target was read, and the revision of that
+   * file.
+   */
   readonly request: string | undefined;
   readonly oldRevision: number;
   readonly recipients: readonly string[];
 };
 
 /**
- * Both states are copied below TMPDIR, so that a compaction during the rewind cannot remove either.
+ * The earlier and the present keys of the prefix. Both are copied below TMPDIR, so that a
+ * compaction during the rewind cannot remove either.
  */
 export type States = {
   readonly plan: RewindPlan;
@@ -130,8 +137,9 @@ export class UndoFile {
       throw new Error(`${this.path} ${whose}: give another --undo-file`);
     }
     say(`continuing a rewind: ${this.path} keeps the keys of revision ${first.revision}`);
-    // Keys that the first run rewound are not written again, so these newer values come from other
-    // clients.
+    // Count the keys that would be overwritten although they changed after the first run began. The
+    // first run's own writes are not among them, because they are not written again. So these come
+    // from other clients.
     const newer = plan.count((one) => isWritten(one) && one.modRevision > first.revision);
     const second = `${this.path}.${header.revision}`;
     const changed = `${plural(newer, 'key has', 'keys have')} changed since`;

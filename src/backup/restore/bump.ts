@@ -1,4 +1,10 @@
-/** Decides the revision at which a restored cluster begins. No I/O. */
+/**
+ * Decides the revision at which a restored cluster begins. No I/O.
+ *
+ * The bump is how far a restore raises the revision, as with etcdutl's `--bump-revision`, so that
+ * clients never see a revision twice. A destination is the folder or bucket that holds the backups.
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one.
+ */
 
 import {
   exactRevisionLimit,
@@ -13,7 +19,7 @@ import { marksOf } from '../history/identify.ts';
 export type BumpRequest = {
   /** How far the revision jumps. 0 keeps the revision. */
   readonly amount: number;
-  /** The amount counts from this revision if it is later than the restored one. */
+  /** `amount` is added to this revision instead of the restored one, if this revision is higher. */
   readonly from: number;
   /**
    * The present time, if the bump is to grow with time. It must be undefined for members that are
@@ -32,7 +38,8 @@ type Stored = { readonly revision: number; readonly atMs: number };
 export function bumpFor(all: readonly History[], revision: number, request: BumpRequest): Bump {
   const { amount, from, nowMs } = request;
   if (amount === 0) return { amount, warnings: [] };
-  // Only a manual bump makes a revision past the limit, and it must not spread to other histories.
+  // Only a manual bump leads to a revision beyond the limit. Such revisions are ignored, or every
+  // later restore would have to exceed the limit too.
   const stored = all.flatMap(storedIn).filter((one) => one.revision < exactRevisionLimit);
   const highest = stored.reduce((most, one) => Math.max(most, one.revision), 0);
   const timed = nowMs === undefined ? undefined : timedBase(stored, nowMs);
@@ -51,7 +58,10 @@ export function bumpFor(all: readonly History[], revision: number, request: Bump
 
 /** A cluster may have held this many elections since its last backup. */
 const unseenTermsMax = 1_000;
-/** With this ratio, a bump that grows with time also raises the term by one every ten seconds. */
+/**
+ * The term is at least the revision divided by this. A bump that grows with time then also raises
+ * the term, by one every ten seconds.
+ */
 const revisionsPerTerm = 1_000_000;
 
 /**
@@ -74,10 +84,10 @@ function storedIn({ backups, series }: History): readonly Stored[] {
 }
 
 /**
- * The highest revision that any cluster of this destination can have reached by now, counted from
- * the revisions that it has stored. The result does not depend on which backup is restored, and
- * rises with the clock. So a later restore begins at a higher revision, even if it takes an older
- * backup and the cluster in between has stored nothing.
+ * An upper bound for the revision that any cluster of this destination can have reached by now. It
+ * is counted from the stored revisions, at the rate in base/revision-bump.ts. The result does not
+ * depend on which backup is restored, and rises with the clock. So a later restore begins at a
+ * higher revision, even if it takes an older backup and the cluster in between has stored nothing.
  */
 function timedBase(stored: readonly Stored[], nowMs: number): { base: number; doubt?: string } {
   const floor = revisionFloorAt(nowMs);

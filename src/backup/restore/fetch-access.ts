@@ -1,4 +1,9 @@
-/** Finds the users and roles that go with the keys of a restore. */
+/**
+ * Finds the users and roles that go with the keys of a restore.
+ *
+ * They come from the snapshot, or from a record: a file with all users and roles, which `backup
+ * stream` writes whenever they change. The restore point is the revision or time that is restored.
+ */
 import { createHash } from 'node:crypto';
 import { utf8Text } from '../../base/bytes.ts';
 import { badArguments } from '../../command-support/failure.ts';
@@ -21,9 +26,15 @@ import type { Work } from '../work/work.ts';
 export type RestoredAccess = {
   /** The users and roles to restore. Undefined if the snapshot's users and roles are kept. */
   readonly state: AccessState | undefined;
-  /** The value of `--users-from` that selects the same record; undefined if no stream has run. */
+  /**
+   * The value of `--users-from` that selects the same record; undefined if `backup stream` has
+   * never run.
+   */
   readonly from: string | undefined;
-  /** Equal for restores of one snapshot that get the same users, roles and passwords. */
+  /**
+   * A digest that is the same for all restores of one snapshot that get the same users, roles and
+   * passwords.
+   */
   readonly digest: string;
   readonly warnings: readonly string[];
 };
@@ -32,13 +43,16 @@ export type RestoredAccess = {
 type Restoring = { readonly backup: Backup; readonly path: string; readonly revision: number };
 
 const fromSnapshot = 'snapshot';
-/** The result of a restore must fit into a termination message. The log names the other users. */
+/**
+ * At most this many users without a password are named in the result, which must fit into a pod's
+ * termination message. The log names the others.
+ */
 const namesShownMax = 10;
 
 /**
- * Takes the stream's record of the users at the restore point. If the snapshot is newer than that
- * record, as when the stream was not running, the snapshot's users are kept. Throws DamagedBackup
- * if a record that is needed cannot be read.
+ * Takes the record of the users at the restore point. If the snapshot is newer than that record, as
+ * when the stream was not running, the snapshot's users are kept. Throws DamagedBackup if a record
+ * that is needed cannot be read.
  */
 export async function fetchAccess(
   work: Work,
@@ -133,8 +147,9 @@ async function recordsUpTo(
     records.push(await readAccessFile(work, series, file));
     if (file.hasPasswords) return records.toReversed();
   }
-  // No record has passwords, so they come from the snapshot. If the snapshot is the later, it has
-  // no password that was replaced before the restore point.
+  // No record has passwords, so they come from the snapshot. If the snapshot is newer than the
+  // chosen record, the older records are not needed, because the snapshot already has every
+  // password change up to the restore point.
   return [saved, ...(isSnapshotOlder ? records.toReversed() : records.slice(0, 1))];
 }
 

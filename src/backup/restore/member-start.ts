@@ -1,4 +1,7 @@
-/** Supports `restore` as a repeatable step before a member starts. */
+/**
+ * Supports `backup restore` as a step that runs before every start of a member, as in an init
+ * container.
+ */
 
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -41,8 +44,8 @@ export const memberStartFlags: readonly Flag[] = [
 
 /**
  * Returns why the restore is skipped, or undefined if it should run. The data directory is renamed
- * into place only when complete, so a killed restore simply runs again. A member of a formed
- * cluster gets its data from its peers, which are ahead of the backup.
+ * into place only when complete, so a killed restore simply runs again. A member that joins an
+ * existing cluster gets its data from its peers, which are ahead of the backup.
  */
 export function reasonToSkip({ flags }: Call): string | undefined {
   const state = flags.text('initial-cluster-state');
@@ -61,9 +64,9 @@ export type RestoreResult = {
   readonly backup?: string;
   readonly savedAt?: string;
   readonly history?: string;
-  /** The restored revision, before the bump. */
+  /** The restored revision, before `--bump-revision` raised it. */
   readonly revision?: number;
-  /** The cluster begins at this revision or a few later; absent without a bump. */
+  /** The cluster begins at this revision or a few later. Absent if `--bump-revision` is 0. */
   readonly bumpedRevision?: number;
   /** Known only when the snapshot alone, or one prefix, was restored. */
   readonly keys?: number;
@@ -72,7 +75,10 @@ export type RestoreResult = {
    */
   readonly protections?: string | undefined;
   readonly warning?: string | undefined;
-  /** Set if the newest data of one history was restored, but another history has later data. */
+  /**
+   * Set if the newest data of one history was restored, but another history has later data. A
+   * history is one unbroken sequence of a cluster's revisions; a restore begins a new one.
+   */
   readonly later?:
     | { readonly history: string; readonly clusterID: string; readonly revision: number }
     | undefined;
@@ -97,8 +103,11 @@ export function writeResult(
 
 /**
  * Rewords an error for the operator. The author of a manifest will read it, so it names the
- * manifest's fields instead of flags. The operator's trial restore ends at once on the exit code
- * for bad arguments. After any other code the trial is retried for minutes.
+ * manifest's fields instead of flags.
+ *
+ * The operator may first try a restore in temporary space. In such a trial the error gets the exit
+ * code for bad arguments, which ends the trial at once. After any other code it would be retried
+ * for minutes.
  */
 export function refusalFor(call: Call, error: unknown): unknown {
   if (error instanceof EmptyDestination)

@@ -1,3 +1,11 @@
+/**
+ * `etcd-ts backup restore` makes a member's data directory from backups.
+ *
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. A
+ * restore plan is a snapshot, and the change files that lead from it to the wanted revision. A
+ * tenant is moved by restoring only its key prefix into a new cluster.
+ */
+
 import { maybeProtections } from '../../base/reports/protections.ts';
 import { type DeclaredNames, declaredNamesVariable } from '../../base/reports/reserved-users.ts';
 import { revisionBump, timedBumpVariable } from '../../base/revision-bump.ts';
@@ -128,8 +136,8 @@ async function runRestore(call: Call): Promise<void> {
 }
 
 /**
- * A restore of one prefix adds the prefix to the token. The new cluster then never has the ID of
- * its source or of another tenant, even at the same URLs.
+ * A restore of one prefix adds the prefix to the initial cluster token. The new cluster then never
+ * has the ID of its source or of another tenant, even at the same URLs.
  */
 function requestOf({ flags }: Call, { keyPrefix }: Wanted): RestoreRequest {
   const request = restoreRequestOf(flags);
@@ -174,7 +182,8 @@ async function restoreMember(
     const whole = { ...request, member, term, bump: bump.amount, from: { ...from, ...move } };
     const reporting = { log: warningLog(say), progress: work.progress };
     const restored = await restoreSnapshot(path, whole, reporting).catch((error: unknown) => {
-      // The size of the whole backup says nothing about that of one prefix.
+      // `explainNoSpace` estimates the room for the whole backup, which would be wrong for a
+      // restore of one prefix.
       throw move ? error : explainNoSpace(error, path, history);
     });
     printRestored(call, work, memberResult(request.dataDir, restored));
@@ -212,8 +221,9 @@ async function accessFor({ session }: Call, work: Work, path: string, { access }
 }
 
 /**
- * The newest record of protections in the history. A backup that was made by hand, or by an earlier
- * release, has no such record.
+ * The protective defaults that the cluster started with (base/reports/protections.ts), from the
+ * last backup of the history that names them. A backup that was made by hand, or by an earlier
+ * release, does not.
  */
 function protectionsOf({ backups, series }: Choice['history']): string | undefined {
   const all = [...backups, ...series].map(({ metadata }) => maybeProtections(metadata.protections));
@@ -239,7 +249,8 @@ export async function restoreWanted<Made>(
   const { store, scratch, say } = work;
   const choice = await select(work, catalog, wanted);
   const { history, revision, warnings, plans } = choice;
-  // The error names the key that the best plan needs.
+  // If the given private keys open no plan, throw the error of the best plan, which names the key
+  // that it needs.
   if (!plans.some((plan) => canOpen(work, plan)))
     for (const plan of plans) assertCanOpen(work, plan);
   say(`restoring revision ${revision} of history ${history.id}, cluster ${history.clusterId}`);

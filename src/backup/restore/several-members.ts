@@ -1,6 +1,7 @@
 /**
  * Members that are restored one by one must begin with the same data. They share nothing but the
- * destination, which may grow in between and may be read-only, so nothing is recorded there.
+ * destination, the folder or bucket of the backups. That may get new backups between two restores.
+ * It may also be read-only, so the first restore cannot record its choice there.
  */
 import { createHash } from 'node:crypto';
 import { inShell } from '../../base/text/in-shell.ts';
@@ -13,7 +14,10 @@ import { select, type Wanted } from '../history/select.ts';
 import type { Work } from '../work/work.ts';
 import type { RestoredAccess } from './fetch-access.ts';
 
-/** A stream's default lag, and time to write a file. */
+/**
+ * If `backup stream` has stored nothing for this long, it has no more changes to add. This is its
+ * default `--max-lag`, plus time to write a file.
+ */
 const quietMs = 15_000;
 
 /**
@@ -68,7 +72,8 @@ export async function settledCatalog(work: Work, wanted: Wanted): Promise<Catalo
   const choice = await select(work, after, wanted);
   const [plan] = choice.plans;
   if (choice.revision === revision || plan === undefined) return after;
-  // A snapshot without a restore point would ignore the stream's records of users.
+  // Name the revision in the command. A restore that names only a snapshot would ignore the users
+  // and roles that `backup stream` has recorded.
   const pinned = pinnedCommand(work, { ...plan, toRevision: choice.revision }, wanted);
   throw new Failure(
     exitCodes.error,

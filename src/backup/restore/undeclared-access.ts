@@ -1,7 +1,7 @@
 /**
- * A backup has the users and roles of its time. A restore in place leaves out those whose EtcdUser
- * or EtcdRole has been deleted since. They then give no access, not even until the operator's next
- * pass.
+ * A backup has the users and roles of its time. When the operator restores an existing EtcdCluster,
+ * the restore leaves out the users and roles whose EtcdUser or EtcdRole has been deleted since. So
+ * they give no access, not even in the moment before the operator would delete them again.
  */
 
 import { compareBytes, emptyBytes, equalBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
@@ -16,8 +16,8 @@ import type { AccessState } from '../../etcd/db/restore/access-state.ts';
 import { type Permission, Permission_Type, type Role } from '../../proto/generated/authpb.ts';
 
 /**
- * Only names in the operator's own list in etcd are left out, so users and roles that were made by
- * hand or retained stay.
+ * The operator lists the users and roles that it manages in the permissions of a special etcd role.
+ * Only names in that list are left out, so users and roles that were made by hand or retained stay.
  */
 export function withoutUndeclared(
   state: AccessState,
@@ -48,7 +48,8 @@ export function withoutUndeclared(
 }
 
 /**
- * A user that was deleted and declared again stays, but its earlier certificates must not return.
+ * Adds the present revocations of certificates to the operator's list. A user that was deleted and
+ * declared again is restored, but the certificates from before its deletion must stay invalid.
  */
 function withRevocations(roles: readonly Role[], revocations: readonly Revocation[]) {
   if (revocations.length === 0) return roles;

@@ -5,7 +5,7 @@ import {
 } from '../../command-support/cluster/cluster-view.ts';
 import { damagedMessage } from '../../proto/errors.ts';
 
-/** A follower may lag by this many entries and still count as up to date. */
+/** A raft follower may lag by this many entries and still count as up to date. */
 const behindMax = 5_000;
 
 /**

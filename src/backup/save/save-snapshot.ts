@@ -1,4 +1,8 @@
-/** Makes one backup: finds a member and its history, and stores its snapshot with metadata. */
+/**
+ * Makes one backup: chooses a member, finds the history that its data belongs to, and stores its
+ * snapshot with metadata. A history is one unbroken sequence of a cluster's revisions; a restore
+ * begins a new one.
+ */
 
 import { createHash } from 'node:crypto';
 import type { Connection } from '../../client/connection.ts';
@@ -24,7 +28,7 @@ import type { ReportFile } from './report-file.ts';
 import { type Comparing, type Opinion, OutvotedError, secondOpinion } from './second-opinion.ts';
 
 export type Saving = {
-  /** The value of `--once`; empty if not given. */
+  /** The value of `--once`, a token that all attempts at one backup share; empty if not given. */
   readonly request: string;
   readonly report: ReportFile;
   /** Keeps the unencrypted snapshot as a scratch file, to verify it without the private key. */
@@ -33,7 +37,7 @@ export type Saving = {
 
 export type Saved = Backup & {
   readonly plainPath?: string | undefined;
-  /** The destination's histories, with this backup among them. */
+  /** All histories in the backups' folder or bucket, including this backup. */
   readonly histories: readonly History[];
 };
 
@@ -118,7 +122,8 @@ async function openOn(
   for (let tried = 1; tried <= triesMax; tried += 1) {
     const { catalog, seen, found } = await identify(work, look);
     // A damaged member also fails to match the last backup's hash, just like a restored cluster. So
-    // compare it with the other members before a new history is begun.
+    // compare it with the other members before concluding that it was restored, and beginning a new
+    // history.
     const isKnown = catalog.histories.some(({ clusterId }) => clusterId === seen.clusterId);
     const hashed = isKnown && !('backups' in found) && (await hashMember(asked, clock));
     if (hashed) await secondOpinion({ ...comparing, say: () => {} }, hashed);
@@ -147,8 +152,9 @@ async function openOn(
 }
 
 /**
- * Takes the claim, writes the snapshot, writes the metadata, releases the claim. A kill before the
- * metadata leaves files that the next save removes; a kill after it leaves a complete backup.
+ * Creates the claim (a file that reserves the backup's name), writes the snapshot, writes the
+ * metadata, and removes the claim. A kill before the metadata leaves files that the next save
+ * removes; a kill after it leaves a complete backup.
  */
 async function storeSnapshot(work: Work, opened: Opened, saving: Saving): Promise<Saved> {
   const { store, encryption, say } = work;
@@ -256,8 +262,8 @@ async function takeName(work: Work, revision: number, request: string) {
 }
 
 /**
- * The origin of the probed member itself. Undefined for Go etcd, whose probe has only the origins
- * of other members.
+ * The id that the probed member recorded when its data directory was made (its origin). Undefined
+ * for Go etcd, which records none.
  */
 function ownOrigin({ mark, memberId }: MemberProbe): string | undefined {
   return mark.origins[formatId(memberId)];

@@ -79,7 +79,7 @@ The backup counts only once it is whole. No earlier one is ever changed. With --
 export type SaveRequest = {
   readonly verifies: boolean;
   readonly keep: Keep | undefined;
-  /** The value of `--once`; empty if not given. */
+  /** The value of `--once`, a token that all attempts at one backup share; empty if not given. */
   readonly request: string;
   readonly report: ReportFile;
 };

@@ -1,6 +1,7 @@
 /**
- * Compares a member's hash with another's. A trial restore shows only that a backup holds what its
- * member had, which may be damaged.
+ * Compares the HashKV of the member that is backed up with that of other members. Restoring a
+ * backup as a test shows only that the backup holds what its member had, and the member's data may
+ * itself be damaged.
  */
 import {
   areComparable,
@@ -42,8 +43,8 @@ export type Comparing = {
 type MemberHash = StoreHash & { readonly member: MemberView };
 
 /**
- * Another member may take this many times as long to hash as the first, in addition to the usual
- * timeout.
+ * Another member may take this many times as long to hash its keys as the first member did, in
+ * addition to the usual timeout.
  */
 const slownessMax = 3;
 
@@ -102,7 +103,8 @@ function hashAt(
     const answer = await connection.call(methods.Maintenance.HashKV, { revision }, deadline);
     const { memberId, clusterId } = answer.header ?? {};
     if (memberId !== other.id || clusterId !== view.clusterId) return undefined;
-    // Without a live key, Go etcd hashes whatever its compaction has not deleted yet.
+    // If the store has no live key, Go etcd's hash covers whatever its compaction has not deleted
+    // yet. A different hash then proves nothing.
     const isUnproven =
       answer.hash !== figures.hash &&
       figures.keys === 0 &&
@@ -119,13 +121,16 @@ function isCopyAt(comparing: Comparing, member: MemberView): Promise<boolean | u
   return askMember(comparing, member, async (connection) => {
     const deadline = deadlineOf(comparing.source);
     const origin = await connection.call(methods.Data.Origin, {}, deadline).catch(refusedOnly);
-    // Behind a load balancer another member may have answered. Assume then that this member is a
-    // copy.
+    // Behind a load balancer another member may have answered. Assume then that the data of this
+    // member is a copy.
     return origin && origin.header?.memberId !== member.id ? true : isCopyIn(origin);
   });
 }
 
-/** Undefined if the backup is stopped meanwhile. */
+/**
+ * Runs `ask` on a new connection to the member. Returns undefined if the backup is stopped
+ * meanwhile.
+ */
 async function askMember<T>(
   { source, stop }: Comparing,
   other: MemberView,

@@ -23,7 +23,10 @@ const callsAtOnceDefault = 16;
 const listingsMax = 3;
 
 export type AccessStatus = AccessVersion & {
-  /** The cluster had this version at a moment when it had at least this revision. */
+  /**
+   * The cluster had this auth revision at a moment when its store had reached at least this
+   * revision.
+   */
   readonly revision: number;
   /** False for Go etcd and etcd-ts 0.8, which reveal password hashes only in a snapshot. */
   readonly tellsPasswords: boolean;
@@ -41,8 +44,9 @@ export class AccessReader {
   readonly #source: Source;
   readonly #callsAtOnce: number;
   /**
-   * The result of the last AuthStatus call. It is still valid while the member's log ends at
-   * `index`, because then no entry has followed that call.
+   * The result of the last AuthStatus call. That call adds an entry to the raft log, at `index`.
+   * The result stays valid while the log ends there, because any change of users would add another
+   * entry.
    */
   #last: { connection: Connection; index: number; version: AccessVersion } | undefined;
 
@@ -51,7 +55,10 @@ export class AccessReader {
     this.#source = source;
   }
 
-  /** Cheap enough to poll: it writes nothing to the log of an idle cluster. */
+  /**
+   * Returns the auth revision, and whether authentication is on. This is cheap enough to poll,
+   * because it writes nothing to the raft log of an idle cluster.
+   */
   async status(connection: Connection): Promise<AccessStatus> {
     const source = this.#source;
     const told = await this.#access(connection, true);
@@ -69,8 +76,8 @@ export class AccessReader {
 
   /**
    * Reads all users and roles, and repeats the listing if they change meanwhile. If the changes
-   * never pause, the last listing is labelled with the version from before it. No part of the
-   * listing is older than that version, and the next `status` shows that it is outdated.
+   * never pause, the last listing is labelled with the auth revision from before it. No part of the
+   * listing is older than that auth revision, and the next `status` shows that it is outdated.
    */
   async read(connection: Connection): Promise<AccessReading> {
     const told = await this.#access(connection, false);
@@ -91,7 +98,7 @@ export class AccessReader {
 
   /**
    * Downloads a whole snapshot to a scratch file, and keeps only its users and roles. The download
-   * has its own connection, so that it delays no watch and survives the stream's reconnections.
+   * has its own connection, so that it delays no watch and goes on when the caller changes members.
    */
   async readSnapshot(
     { scratch, stop }: Pick<Work, 'scratch' | 'stop'>,
@@ -110,7 +117,9 @@ export class AccessReader {
     }
   }
 
-  /** Undefined if the member does not have the call. */
+  /**
+   * Calls `Data.Access`, which only etcd-ts has. Returns undefined if the member lacks the call.
+   */
   async #access(connection: Connection, statusOnly: boolean) {
     return await connection
       .call(methods.Data.Access, { statusOnly }, deadlineOf(this.#source))

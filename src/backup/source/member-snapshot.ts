@@ -1,4 +1,7 @@
-/** Streams a member's snapshot, with the figures needed to verify it later. */
+/**
+ * Streams a member's snapshot, with the figures needed to verify it later: the member's revision,
+ * HashKV and number of keys.
+ */
 
 import type { Clock } from '../../base/clock.ts';
 import { storeHashOf } from '../../base/store-hashes.ts';

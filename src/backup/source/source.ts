@@ -1,5 +1,10 @@
 /**
- * The cluster that is backed up: how to find its members, and how to probe which history they have.
+ * Finds the members of the cluster that is backed up, and probes them for the facts that show
+ * whether the cluster was restored since an earlier backup.
+ *
+ * One such fact is a member's origin: an id and a kind (such as `founded` or `restored`), which an
+ * etcd-ts member records when its data directory is made. A `Mark` is the part of a probe that is
+ * stored with a backup.
  */
 
 import { hashTimeoutMs } from '../../base/store-hashes.ts';
@@ -33,7 +38,10 @@ export type MemberProbe = {
   /** A quorum has confirmed that the member has every acknowledged write. */
   readonly isCurrent: boolean;
   readonly mark: Mark;
-  /** An upper bound for the Raft index minus the revision. `mark.indexAhead` is the lower bound. */
+  /**
+   * An upper bound for the raft index minus the revision. `mark.indexAhead` is the lower bound.
+   * That difference never falls unless the cluster is restored.
+   */
   readonly indexAheadMost: number;
   /** The origin of each member that reported one, beginning with this member's if it has one. */
   readonly origins: readonly OriginResponse[];
@@ -107,8 +115,8 @@ async function askOnce<T>(
 
 /**
  * Repeats a call until `memberId` answers it, because a proxy may choose another member for each
- * call. If one member confirmed that it is current, and a lagging member gave the figures, the
- * cluster would seem to have been restored.
+ * call. If one member confirmed that it has every write, and a lagging member then gave its
+ * revision, the revision would seem to have gone back, as after a restore.
  */
 async function answerOf<T extends Answer | undefined>(memberId: bigint, ask: () => Promise<T>) {
   for (let tries = 0; tries < triesPerAnswerMax; tries += 1) {
@@ -141,8 +149,8 @@ export async function probeMember(
   // lower and an upper bound for their difference.
   const [before, after] = [await status(), await status()];
   const { clusterId = 0n, revision = 0 } = after.header ?? {};
-  // A Go member has no origin, but in a mixed cluster the other members' origins identify the
-  // history.
+  // A Go member has no origin, but in a mixed cluster the other members' origins still identify the
+  // cluster's data.
   const { answers, isAnySilent } = await originsOfOthers(source, others, memberId);
   // Check the origin again. The connection may have reconnected to a restarted process with other
   // data.

@@ -1,3 +1,12 @@
+/**
+ * Keeps the users and roles of a cluster beside the changes that `backup stream` stores.
+ *
+ * No watch shows changes of users, so the stream polls for them; each poll is called a check. A
+ * record of users is a file with all users and roles of the cluster at one moment. A series is a
+ * gapless sequence of change files, which `backup stream` writes between snapshots. The lag is the
+ * value of `--max-lag`: how long a change may take to be stored.
+ */
+
 import {
   type AccessState,
   compareVersions,
@@ -26,8 +35,8 @@ import type { Started } from './series-start.ts';
  */
 const waitMsMax = 2_000;
 /**
- * If the previous check is older than this and than the lag, a change of users is dated to that
- * check, and not to the moment at which it was found.
+ * A change of users is normally dated to the check that finds it. But if the previous check is
+ * older than both this and the lag, the change is dated to that previous check.
  */
 const lateMsMin = 10_000;
 /** After a refusal, wait this long before asking again, because a member logs each refusal. */
@@ -45,7 +54,10 @@ export type RecorderOptions = {
   readonly lagMs: number;
   /** Aborts when the series ends or the stream is stopped. */
   readonly over: AbortSignal;
-  /** The marks by which the series recognises its cluster. */
+  /**
+   * Fingerprints of the cluster (its term, revision and the ids of its data directories), by which
+   * a restored cluster is told from it.
+   */
   readonly marks: () => readonly Mark[];
   readonly assertHeld: () => Promise<void>;
   readonly onChange: () => void;
@@ -54,8 +66,8 @@ export type RecorderOptions = {
 };
 
 /**
- * `isPresent` is false for users that were read from a snapshot, whose permissions may have changed
- * since.
+ * A record that is yet to be stored. `isPresent` is false if its users were read from a snapshot,
+ * so that their permissions may have changed since.
  */
 type Unwritten = {
   readonly file: AccessFile;
@@ -83,7 +95,10 @@ export class AccessRecorder {
   #checking: Promise<void> = Promise.resolve();
   #nextCheck: Promise<void> | undefined;
   #coveredRevision = 0;
-  /** These four times are from the monotonic clock. */
+  /**
+   * These four times are from the monotonic clock: the last successful check, the last refused
+   * check, the last snapshot, and since when passwords have been missing.
+   */
   #currentMs = -Infinity;
   #refusedMs = -Infinity;
   #snapshotMs = -Infinity;
@@ -106,8 +121,9 @@ export class AccessRecorder {
     const named = accessFilesIn([{ name: metadata.access?.file ?? '' }]);
     this.#number = [...own, ...named].reduce((most, { number }) => Math.max(most, number), 0);
     this.#newest = own.toSorted(byVersion).at(-1);
-    // If the users were not checked at this position, assume one revision less, because a record
-    // applies only to revisions after its first.
+    // If the users were not checked at the revision where the stream resumes, assume that they were
+    // checked one revision earlier. A record applies only to revisions after its `first`, and the
+    // next record must cover this revision.
     const assumed = position.revision - Number(started.isUnchecked);
     const { checkedRevision = assumed, checkedAt } = metadata.access ?? {};
     this.#checked = {
@@ -147,7 +163,7 @@ export class AccessRecorder {
     done.abort();
   }
 
-  /** A check that is still running writes nothing more. */
+  /** Stops the recorder. A check that is still running writes nothing more. */
   async close(): Promise<void> {
     this.#closed.abort();
     await this.#download;

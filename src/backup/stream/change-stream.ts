@@ -1,4 +1,9 @@
-/** Follows a cluster and stores its changes at a destination, as consecutive series. */
+/**
+ * Watches a cluster, and stores its changes in the folder or bucket of its backups.
+ *
+ * A series is a gapless sequence of change files, which `backup stream` writes between snapshots.
+ * When a series cannot be continued, as after a compaction, the stream begins a new one.
+ */
 import { noProgress } from '../../base/progress.ts';
 import { ChangeFeed, ClusterReplaced, SeriesEnded } from '../../client/change-feed.ts';
 import type { Connection } from '../../client/connection.ts';
@@ -33,7 +38,10 @@ export type StreamOptions = StreamSettings & {
   readonly onPasswordRefused: () => void;
 };
 
-/** `isFailing` tells errors, which a restart may cure, from slow progress. */
+/**
+ * Why the stream does not keep up. `isFailing` is true for an error, which a restart may cure, and
+ * false for slow progress.
+ */
 export type Stall = { readonly message: string; readonly isFailing: boolean };
 
 /** At this time the cluster had no changes beyond this revision. */
@@ -45,12 +53,12 @@ type Running = Started & {
   readonly access: AccessRecorder;
   mark: Mark | undefined;
   /**
-   * `stored` is the latest such moment whose changes are all stored. `waiting` is a later moment
+   * `stored` is the latest `Complete` whose changes are all in files. `waiting` is a later one
    * whose changes are still being written.
    */
   stored?: Complete;
   waiting?: Complete | undefined;
-  /** By the monotonic clock. */
+  /** When the series' metadata was last written, by the monotonic clock. */
   progressSavedMs: number;
 };
 
@@ -76,8 +84,8 @@ export class ChangeStream {
   /** When the stream last kept up, and the latest error since then. */
   #health: { atMs: number; error: string };
   /**
-   * The time of the last change, by the monotonic clock. From then on, the metadata is written less
-   * and less often.
+   * The time of the last change, by the monotonic clock. The longer ago it is, the less often the
+   * metadata is written.
    */
   #changedMs = 0;
   #hasSnapshot = false;
@@ -107,8 +115,8 @@ export class ChangeStream {
   }
 
   /**
-   * Makes an idle stream update its metadata soon, so that another cluster at the same destination
-   * can see that this cluster is running.
+   * Makes an idle stream update its metadata soon, so that another cluster that backs up to the
+   * same folder or bucket can see that this cluster is running.
    */
   showLife(): void {
     this.#changedMs = this.#options.work.clock.monotonicMs();
@@ -152,8 +160,8 @@ export class ChangeStream {
     this.#changedMs = clock.monotonicMs();
     const running = this.#open(started, over);
     const { writer, access } = running;
-    // Record the users before the snapshot is taken. The snapshot then has the passwords for that
-    // first record, which Go etcd does not reveal otherwise.
+    // Store the users and roles before the snapshot is taken. The snapshot then has the password
+    // hashes of those users, which Go etcd does not reveal otherwise.
     if (started.needsSnapshot) await access.check();
     const feed = new ChangeFeed(started.position, started.fromMs, {
       clock,
@@ -185,8 +193,8 @@ export class ChangeStream {
       }
     } finally {
       writer.close();
-      // Check the users a last time. A change of users creates no revision, so the writer may not
-      // have asked for a check.
+      // Check the users a last time. A change of users creates no revision, so `ChangesWriter`,
+      // which checks the users before each file of changes, may have missed it.
       const checking = stop.aborted ? access.check() : undefined;
       await Promise.allSettled([writing, checking]);
       await access.close();

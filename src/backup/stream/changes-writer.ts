@@ -20,9 +20,15 @@ export type WriterOptions = {
   readonly holdMs: number;
   readonly mergeEveryFiles: number;
   readonly ttlsOf: (leases: ReadonlySet<bigint>) => Promise<ReadonlyMap<bigint, number>>;
-  /** Stores the users as they were once this revision was written. It never throws. */
+  /**
+   * Stores the cluster's users and roles, unless they were already checked at or after this
+   * revision. It never throws.
+   */
   readonly recordAccess: (revision: number) => Promise<void>;
-  /** Called before every write; throws ClaimLost if another stream has taken over. */
+  /**
+   * Called before every write. Throws ClaimLost if another `backup stream` process has taken over
+   * the backups of this cluster.
+   */
   readonly assertHeld: () => Promise<void>;
   readonly troubled: (error: Error) => void;
 };
@@ -51,12 +57,12 @@ export class ChangesWriter {
     this.#merger = new Merger({ ...options, bytesMax: fileBytesMax });
   }
 
-  /** Resolves when there is room for more. */
+  /** Queues the changes of one revision. Resolves when the queue has room for more. */
   async add({ revision, changes, atMs, isOld }: Revision): Promise<void> {
     let bytes = 0;
     for (const { key, value } of changes) bytes += changeBytesMin + key.length + value.length;
-    // A change that was made before the stream connected has already used up most of its allowed
-    // delay.
+    // A change that was made before the watch connected is late already, so it is held back only
+    // for a fifth of `holdMs`.
     const waitedMs = isOld ? 0.8 * this.#options.holdMs : 0;
     const sinceMs = this.#options.work.clock.monotonicMs() - waitedMs;
     this.#waiting.push({ revision, changes, atMs, bytes, sinceMs });

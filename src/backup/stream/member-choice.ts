@@ -16,7 +16,10 @@ const leaseMs = 2_000;
 /** The limit on remembered TTLs. All are forgotten when it is reached. */
 const knownMax = 100_000;
 
-/** Chooses the member that a stream follows: a healthy follower, and another after a failure. */
+/**
+ * Chooses the member that `backup stream` or a replica watches: a healthy raft follower if there is
+ * one, and another member after a failure.
+ */
 export class MemberChoice {
   readonly #source: Source;
   readonly #clusterId: bigint;
@@ -76,7 +79,10 @@ export class MemberChoice {
     this.#connection?.close();
   }
 
-  /** Forgets the TTLs, because the same lease id may belong to another lease in another history. */
+  /**
+   * Forgets the TTLs. After the cluster was restored, the same lease id may belong to another
+   * lease.
+   */
   forgetLeases(): void {
     this.#known.clear();
   }
@@ -86,8 +92,8 @@ export class MemberChoice {
     this.#connection?.close();
     this.#connection = undefined;
     const { endpoints: given } = await this.#source.session.settings();
-    // Leave out the previous member, which may be frozen. The discovery asks it anyway, and should
-    // wait for it only once.
+    // Leave out the previous member, which may be frozen. `findMembers` asks it anyway once it has
+    // the member list, and would otherwise wait for it twice.
     const others = this.#endpoints.filter((endpoint) => bare(endpoint) !== bare(this.#left));
     const asked = others.length > 0 ? others : this.#endpoints;
     const seen = await findMembers(this.#source, asked).catch((error: Error) => {

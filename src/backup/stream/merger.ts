@@ -15,9 +15,10 @@ export type MergerOptions = {
 };
 
 /**
- * Merges the small files of a series in the background. It works from memory, because a stream has
- * no key to read encrypted files. The originals stay until the next merge, in case a restore is
- * reading them. Duplicates are harmless, so a kill at any point is safe.
+ * Merges the small change files of `backup stream` into larger ones, in the background. It works
+ * from memory, because the stream has no private key to read encrypted files. The originals stay
+ * until the next merge, in case a restore is reading them. Changes that are stored twice are
+ * harmless, so a kill at any point is safe.
  */
 export class Merger {
   readonly #options: MergerOptions;

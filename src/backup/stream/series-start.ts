@@ -1,4 +1,10 @@
-/** Decides where a stream resumes: in the last series of the cluster's history, or in a new one. */
+/**
+ * Decides where `backup stream` resumes: in the last series of the cluster's history, or in a new
+ * series.
+ *
+ * A history is one unbroken sequence of a cluster's revisions; a restore begins a new one. A series
+ * is a gapless sequence of change files within one history.
+ */
 
 import type { Position, SeriesEnded } from '../../client/change-feed.ts';
 import type { AccessFile } from '../destination/access-names.ts';
@@ -22,9 +28,12 @@ export type Started = {
   /** The latest time that the series has so far. */
   readonly fromMs: number;
   readonly marks: readonly Mark[];
-  /** No stored backup leads to the position, so the changes are useless until one is saved. */
+  /**
+   * Set if no stored backup can be restored up to `position`. The new changes are then useless
+   * until a backup is saved.
+   */
   readonly needsSnapshot: boolean;
-  /** All records of users in the history, including those of other series. */
+  /** The files of users and roles in the history, including those of other series. */
   readonly accessFiles: readonly AccessFile[];
   /** Whether an earlier stream stored the changes up to the position without checking the users. */
   readonly isUnchecked: boolean;
@@ -92,8 +101,8 @@ async function storedPosition(
   const isPlain = series.metadata.recipients === undefined;
   const contents = isPlain ? await readChanges(work, { ...file, recipients: [] }) : undefined;
   const changes = contents?.changes.filter(({ modRevision }) => modRevision === file.last);
-  // Take the time from the metadata, because a change that arrived late does not show when the
-  // stream last kept up.
+  // Take the time from the metadata and not from the last change. That change may have arrived
+  // late, and then does not show when the stream last kept up.
   const { completeAt, startedAt } = series.metadata;
   const completeMs = completeAt === startedAt ? undefined : Date.parse(completeAt);
   return { revision: file.last, changes, isStored: true, completeMs };

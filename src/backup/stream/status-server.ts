@@ -13,7 +13,7 @@ import type { ChangeStream } from './change-stream.ts';
 
 /** Listing a bucket costs money, so the interval doubles from the first to the longest. */
 const listEveryMs = { first: 1_000, longest: 60_000 };
-/** With a short `--max-lag`, the longest interval is this many times the lag. */
+/** The longest interval is at most this many times `--max-lag`. */
 const listEveryLags = 6;
 const idleConnectionMs = 10_000;
 
@@ -26,13 +26,18 @@ export async function listenForStatus(server: Server, address: string): Promise<
 }
 
 /**
- * Serves a stream's report at `/status` and its liveness at `/livez`. Both answer from memory, and
- * neither contains keys or values.
+ * Serves the report of `backup stream` at `/status` and its liveness at `/livez`. Both answer from
+ * memory, and neither contains keys or values.
  */
 export class StatusServer {
-  /** Set once the stream holds its claim. */
+  /**
+   * Set once the stream has made sure that no other stream runs for this cluster (stream-claim.ts).
+   */
   stream: Pick<ChangeStream, 'clusterId' | 'stall' | 'isStarting' | 'showLife'> | undefined;
-  /** From the last listing, which may be made before the stream knows its cluster. */
+  /**
+   * Gives what can be restored for a cluster, by the last listing of the backups. It is a function,
+   * because that listing may be made before the stream knows its cluster's id.
+   */
   #coverageOf: ((clusterId: string) => Coverage) | undefined;
   #listError = '';
   readonly #closed = new AbortController();

@@ -1,7 +1,11 @@
 /**
- * Allows only one stream per cluster and destination. A second stream writes a question into the
- * claim file. It refuses to start if the owner answers, and takes over otherwise. So an idle stream
- * only reads its claim. A brief overlap is harmless, because both streams write the same changes.
+ * Allows only one `backup stream` process for each cluster in a folder or bucket of backups. The
+ * running stream owns a file there, the claim.
+ *
+ * A second stream sets `isAsked` in the claim, and the owner answers by clearing it. The second
+ * stream refuses to start if that happens, and takes over otherwise. So an idle stream only has to
+ * read its claim, and never to renew it. A brief overlap is harmless, because both streams write
+ * the same changes.
  */
 import { randomUUID } from 'node:crypto';
 import { identityOf, isRunning, type ProcessIdentity } from '../../base/system/process-identity.ts';

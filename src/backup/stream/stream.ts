@@ -46,7 +46,10 @@ begins anew.`,
 
 const lagMsMin = 1_000;
 const frozenMsDefault = 3_000;
-/** A stream writes a file every few seconds, and many files make listings slow. */
+/**
+ * `backup stream` writes a file every few seconds, and many files make listings slow. So it merges
+ * them once there are this many.
+ */
 const mergeEveryFiles = 64;
 
 async function runStream(call: Call): Promise<void> {
@@ -67,9 +70,9 @@ async function runStream(call: Call): Promise<void> {
 }
 
 /**
- * Each round follows one cluster id, with its own claim. If the password is refused, the stream
- * stores what it has and fails, because the password is a flag or a variable, and only a restart
- * brings a new one.
+ * Streams until it is stopped. If a cluster with another id takes the place of the first, the loop
+ * starts over with that cluster. If the password is refused, the stream stores what it has and
+ * fails, because the password is a flag or a variable, and only a restart brings a new one.
  */
 export async function keepStreaming(
   given: Work,

@@ -96,7 +96,7 @@ async function verifyHistory(work: Work, history: History): Promise<readonly str
     await attempt(() => verifyBackup(work, backup, { plan }));
   }
   // The remaining files are read too. A restore to a time needs them, and a restore to a revision
-  // may use them as proof of the history.
+  // may use them to prove that a snapshot fits the changes.
   const reach = history.backups.filter(isIntact).map(spansWith(files));
   const isReachable = ({ first, last }: (typeof files)[number]): boolean =>
     reach.some((span) => first <= span.last && last >= span.first);
@@ -120,8 +120,8 @@ async function verifyHistory(work: Work, history: History): Promise<readonly str
 }
 
 /**
- * The plan from a backup to the next backup, or as far as the changes go. Undefined if there are no
- * changes.
+ * The change files that lead from a backup to the next backup, or as far as they go. Undefined if
+ * there are no changes.
  */
 function planToNextBackup(history: History, backup: Backup): RestorePlan | undefined {
   const { revision } = backup.metadata;

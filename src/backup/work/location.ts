@@ -1,4 +1,4 @@
-/** Parses a destination as users type it. */
+/** Parses a destination, the folder or bucket that holds backups, as users type it. */
 import { existsSync, lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, resolve } from 'node:path';

@@ -22,7 +22,10 @@ const callMs = 60_000;
 export class Neighbours {
   readonly #prefix: Uint8Array;
   readonly #seen = new Set<string | undefined>();
-  /** False if no key can make this prefix a mistake. */
+  /**
+   * False if no key can lead to a refusal: the prefix is empty or ends with a slash, or
+   * `--with-neighbours` is given.
+   */
   readonly #isWatched: boolean;
 
   constructor(prefix: Uint8Array, areAllowed: boolean) {
@@ -57,7 +60,7 @@ export class Neighbours {
 
   /**
    * Throws the refusal, for a caller that has found both kinds of keys. The message does not name
-   * the neighbour.
+   * the other tenant's keys.
    */
   found(): void {
     if (!this.#isWatched) return;

@@ -1,4 +1,7 @@
-/** Local files below TMPDIR: what was fetched from a destination, and trial restores of it. */
+/**
+ * Temporary files below TMPDIR: downloaded backups, and the data directories into which they are
+ * restored for verification.
+ */
 import { createReadStream, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { silentLog } from '../../base/log.ts';
@@ -23,7 +26,10 @@ export interface Scratch {
   read(path: string): Uint8Array;
   chunks(path: string): AsyncIterable<Uint8Array>;
   withSnapshot<T>(path: string, use: (file: BboltFile) => T): Promise<T>;
-  /** Restores the snapshot, and reads the result. Throws DamagedBackup if that is refused. */
+  /**
+   * Restores the snapshot into a temporary data directory, and lets `use` read it. Throws
+   * DamagedBackup if the restore refuses the snapshot.
+   */
   withRestored<T>(path: string, progress: Progress, use: (source: BboltSource) => T): Promise<T>;
   /** Removes every file so far. */
   clear(): void;

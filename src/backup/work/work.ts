@@ -11,7 +11,8 @@ import { runUntilStopped } from './run-until-stopped.ts';
 import { DiskScratch, type Scratch } from './scratch.ts';
 
 /**
- * Everything that a command takes from outside, except the cluster. test/sim/backup replaces it.
+ * Everything that a backup command takes from outside, except the etcd cluster. The simulation in
+ * test/sim/backup replaces it with fakes.
  */
 export type Work = {
   readonly store: Store;
@@ -20,7 +21,7 @@ export type Work = {
   readonly clock: Clock;
   /** Identifies the machine, that is, the set of processes whose ids this process can see. */
   readonly machine: string;
-  /** Where the cluster runs (base/reports/backup-site.ts). */
+  /** The cluster's namespace and name (base/reports/backup-site.ts). */
   readonly site?: string | undefined;
   /** The defaults that the cluster started with (base/reports/protections.ts). */
   readonly protections?: string | undefined;
@@ -32,7 +33,7 @@ export type Work = {
   readonly say: (line: string) => void;
 };
 
-/** Checks the keys, then runs `run` until it ends or a signal stops it. */
+/** Reads and checks the encryption keys, then calls `run`, until that ends or a signal stops it. */
 export async function doWork<S extends Store | undefined>(
   call: Call,
   store: S,
