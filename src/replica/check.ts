@@ -1,4 +1,11 @@
-/** The slow part of a switchover, which runs while clients still use the source. */
+/**
+ * `etcd-ts replica check` compares a replica with the cluster that it copies, its source. This is
+ * the slow part of switching clients over to the replica, so it runs while they still use the
+ * source. The promotion then makes the replica an ordinary cluster.
+ *
+ * The follower is the process that replays the source's changes on the replica (not a raft
+ * follower).
+ */
 import type { Connection } from '../client/connection.ts';
 import type { ReplicaRecord } from '../proto/generated/replicapb.ts';
 import { stopText, whyNotFollowing } from '../proto/replica-text.ts';
@@ -34,8 +41,8 @@ export async function check(sides: Sides, acknowledgedUsers: string) {
 }
 
 /**
- * Whether the last comparison still counts. That needs a running follower, because nothing else
- * would have noticed that the source was restored since.
+ * Whether the last comparison of the hashes is recent enough for a promotion. A follower must also
+ * be running, because nothing else would have noticed if the source was restored since.
  */
 export function isChecked(record: ReplicaRecord, nowMs: number): boolean {
   const ageMs = Math.abs(nowMs - (record.verified?.atMs ?? Number.NEGATIVE_INFINITY));

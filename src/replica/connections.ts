@@ -1,4 +1,7 @@
-/** etcdctl's flags name the source, and those that begin with `--replica-` the replica. */
+/**
+ * Connects to a replica, and to the cluster that it copies, its source. etcdctl's flags describe
+ * the source. The flags that begin with `--replica-` describe the replica.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Source, sourceOf } from '../backup/source/source.ts';
@@ -21,7 +24,7 @@ export function textFlag(name: string, about: string, initial = ''): Flag {
   return { name, type: 'text', initial, about };
 }
 
-/** What these commands take for the source, beside etcdctl's flags. */
+/** The flags that `etcd-ts replica` takes for the source, in addition to etcdctl's flags. */
 export const sourceFlags: readonly Flag[] = [
   textFlag(
     'password-file',
@@ -52,7 +55,7 @@ export const replicaFlags: readonly Flag[] = [
   textFlag('replica-password-file', 'File with the password of --replica-user, or else of root'),
 ];
 
-/** `endpoints` apply unless the command line names some. */
+/** `endpoints` is used only if the command line has neither `--endpoints` nor `--discovery-srv`. */
 export async function sourceFor(call: Call, endpoints?: readonly string[]): Promise<Source> {
   const { flags, session } = call;
   const isOwn = flags.isGiven('endpoints') || flags.isGiven('discovery-srv');
@@ -101,8 +104,9 @@ export async function openReplica(call: Call, { serializable = false } = {}): Pr
       ...settings,
       ...(login && { login, token: undefined }),
       endpoints: endpoints.map((one) => one.trim()),
-      // With this user agent, members leave a client out of their clients at risk. The source gets
-      // no such agent, because its credentials are copies that only a person renews.
+      // Members report which of their clients a change of credentials would cut off, and leave out
+      // clients with this user agent. The connection to the source does not use the agent, because
+      // its credentials are copies that only a person renews, so it should be reported.
       userAgent: ownUserAgent,
       tls: readOtherTls(flags, 'replica-') ?? settings.tls,
       sendBytesMax: limits.replay.bytesMax + limits.requestOverheadBytes,
@@ -120,7 +124,10 @@ export async function openReplica(call: Call, { serializable = false } = {}): Pr
   }
 }
 
-/** A follower may start before its replica, or while that has no quorum, which a login needs. */
+/**
+ * Retries until the replica answers. `replica follow` may start before its replica does, or while
+ * the replica has no quorum, which a login needs.
+ */
 export async function waitForReplica(call: Call, { clock, stop, say }: Omit<Sides, 'replica'>) {
   for (let said = ''; !stop.aborted; await clock.after(retryMs, stop).catch(() => {})) {
     try {

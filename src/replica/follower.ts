@@ -1,6 +1,10 @@
 /**
- * Replays the source's changes on the replica. The follower has no state of its own, because its
- * position is the replica's revision. So it may be killed at any point, and two may run at once.
+ * A replica is a cluster that is kept as a live copy of another cluster, its source. The follower
+ * is the process that watches the source and replays its changes on the replica; it is not a raft
+ * follower. It sends them as steps of the `Replay` call, one step for each revision.
+ *
+ * The follower has no state of its own, because its position is the replica's revision. So it may
+ * be killed at any point, and two may run at once.
  */
 
 import type { Mark } from '../backup/destination/record.ts';
@@ -27,14 +31,14 @@ const reachStepMs = 10;
 /** The follower leaves a member of the source that does not answer for this long. */
 const frozenMs = 3_000;
 /**
- * Each step counts as at least `stepBytes`, so a batch has at most half the steps that one call
- * allows.
+ * The most bytes in one `Replay` call. Each step counts as at least `stepBytes`, so a call has at
+ * most half the steps that members allow.
  */
 const batchBytesMax = 1024 * 1024;
 const stepBytes = (2 * batchBytesMax) / limits.replay.stepsMax;
 /**
- * Beyond this backlog, a new seed is advised. Go etcd reads the whole backlog again for every 1,000
- * revisions that it sends.
+ * If the replica is more revisions behind than this, the user is advised to copy it anew from a
+ * snapshot. Go etcd reads the whole backlog again for every 1,000 revisions that it sends.
  */
 const behindAdvisedMax = 100_000;
 
@@ -52,18 +56,21 @@ export class Follower {
   readonly #over: AbortSignal;
   readonly #upkeep: Upkeep;
   /**
-   * The connection that the feed reads from. It is set once the source's history is known to match
-   * the replica's.
+   * The connection that the watch reads from. It is set once the source is known not to have been
+   * restored or emptied since the replica copied it.
    */
   #source: Connection | undefined;
-  /** The refusal of the next revision, while the replica has no room for it. */
+  /**
+   * The NOSPACE error with which the replica has refused the next revision, for as long as it has
+   * no room.
+   */
   #noSpace: Error | undefined;
-  /** When the replica last had every change, by both clocks. */
+  /** When the replica last had every change, by the wall clock and by the monotonic clock. */
   #complete: { readonly wallMs: number; readonly monotonicMs: number } | undefined;
   readonly #seen = { sourceRevision: 0, sourceBytes: 0, mark: '' };
   /**
-   * The current problem of each job. The first is reported, so causes come before effects: the
-   * upkeep also fails while either side is down.
+   * The current problem of each job. Only the first is reported, so causes come before effects: for
+   * example, copying leases also fails while either cluster is down.
    */
   readonly #problems = new Map<string, Problem | undefined>([
     [jobs.source, undefined],
@@ -81,21 +88,21 @@ export class Follower {
     return this.trouble.problem;
   }
 
-  /** The same problem, with its reason code. */
+  /** The text of `problem`, together with its reason code. */
   get trouble(): Problem {
     return [...this.#problems.values()].find(Boolean) ?? { problem: '', problemReason: '' };
   }
 
   /**
-   * Returns when it is told to stop, or when the replica has stopped or was promoted. Every other
-   * failure is retried.
+   * Runs until `stop` aborts, or the replica has stopped following for good or was promoted. Every
+   * other failure is retried.
    */
   async run(): Promise<void> {
     await Promise.all([
       this.#repeat(jobs.source, retryMs, () => this.#follow()),
       this.#repeat(jobs.report, turnMs, () => this.#report()),
-      // One failure is not reported, because the upkeep's connection is closed whenever the feed
-      // changes members.
+      // These jobs copy leases, users and compactions. A single failure of one is not reported,
+      // because their connection is closed whenever the watch moves to another member.
       ...this.#upkeep.steps.map(({ job, turn }) =>
         this.#repeat(job, turnMs, async () => this.#source && turn(this.#source), 1),
       ),
@@ -136,8 +143,9 @@ export class Follower {
   }
 
   /**
-   * Takes the earlier time that the two clocks give, because the wall clock may be set back, and
-   * the monotonic clock stands still while a machine sleeps.
+   * Returns the present time, and when the replica last had every change. For that second time, it
+   * takes the earlier of what the two clocks say, because the wall clock may be set back, and the
+   * monotonic clock stands still while a machine sleeps.
    */
   #times(): { readonly atMs: number; readonly completeMs: number } {
     const { clock } = this.#sides;
@@ -187,10 +195,11 @@ export class Follower {
         await this.#replayAll(batch, position.revision);
     } catch (error) {
       const stop = stopFor(error, replica.revision);
-      // Another follower may still be replaying what it received before the compaction.
+      // The source has compacted what the replica needs next. Wait before giving up, because
+      // another follower may still be replaying what it received before the compaction.
       if (stop.reason === 'Gap') await clock.after(turnMs, this.#over);
-      // Report before stopping, because a forced promotion must bump the revision beyond the
-      // source's revision in that report.
+      // Report before stopping. If the replica is later promoted to an ordinary cluster by force,
+      // its revision must be raised beyond the source's revision in that report.
       await this.#report();
       await replica.replay([{ stop }]);
     } finally {
@@ -202,8 +211,9 @@ export class Follower {
 
   async #recognise(members: MemberChoice, connection: Connection, revision: number) {
     const { replica, say } = this.#sides;
-    // Read the mark before the probe. It must be older than the probe, and another follower may
-    // report a newer mark meanwhile.
+    // The mark is a fingerprint of the source, which shows whether it was restored since. Read it
+    // before the probe: it must be older than the probe, and another follower may report a newer
+    // mark meanwhile.
     const mark = this.#seen.mark || replica.record.report?.mark;
     const seen = await members.probeMember(connection);
     this.#seen.sourceRevision = seen.revision;
@@ -219,7 +229,10 @@ export class Follower {
     return seen.revision;
   }
 
-  /** The feed begins with the revision `overlap`, which the replica already has. */
+  /**
+   * Replays what the watch has delivered. The watch begins with the revision `overlap`, which the
+   * replica already has, so that revision is only compared.
+   */
   async #replayAll(batch: readonly FeedNews[], overlap: number): Promise<void> {
     const { replica, clock } = this.#sides;
     let small: RevisionInit[] = [];
@@ -253,7 +266,10 @@ export class Follower {
     throw new TooLarge(`revision ${next.revision} of the source has ${sizes}`);
   }
 
-  /** An error may come after some revisions were applied, so the position is read again. */
+  /**
+   * Replays the revisions, and retries after errors. An error may come after some of them were
+   * applied, so the replica's revision is read again before each retry.
+   */
   async #send(revisions: readonly RevisionInit[], isLarge = false): Promise<void> {
     const { replica, clock } = this.#sides;
     for (let failures = 1; !replica.hasEnded; failures += 1) {
@@ -279,7 +295,7 @@ export class Follower {
 
 type Problem = { readonly problem: string; readonly problemReason: string };
 
-/** The operator chooses its remedy by `problemReason`. */
+/** The operator chooses by `problemReason` what to advise the user. */
 function problemOf(job: string, error: unknown): Problem {
   if (error instanceof Refusal) return { problem: error.message, problemReason: error.reason };
   const isLogin = job === jobs.source && mentions(error, 'AuthFailed', 'PermissionDenied');

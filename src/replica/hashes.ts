@@ -1,6 +1,6 @@
 /**
- * Compares the replica with its source by HashKV. Two hashes are comparable only if both sides have
- * the same compacted revision.
+ * Compares a replica with the cluster that it copies, its source, by HashKV. Two hashes are
+ * comparable only if both clusters have the same compacted revision.
  */
 import { deadlineOf, hashDeadlineOf, refusedOnly } from '../backup/source/source.ts';
 import { hasEtcdError } from '../client/call-error.ts';
@@ -54,8 +54,8 @@ export async function compareAll(
   await reach(revision);
   if (compactRevision > replica.compactRevision)
     await replica.replay([{ compaction: { revision: compactRevision } }]);
-  // Ask for 0 in that case. Asked for its compacted revision by number, a member returns the hash
-  // that it kept from that compaction.
+  // If the revision is the compacted one, ask for 0, the latest. Asked for its compacted revision
+  // by number, a member returns the hash that it kept from that compaction.
   const ours = await replica.hash(revision === compactRevision ? 0 : revision).catch(refusedOnly);
   const unverified = (why: string): Verdict => ({ kind: 'unverified', revision, why });
   if (ours === undefined || revisionOf(ours) !== revision)

@@ -1,4 +1,7 @@
-/** A watch shows neither TTLs nor leases without keys, so they are read from the source's list. */
+/**
+ * Copies leases to a replica from the cluster that it is a copy of, its source. A watch shows
+ * neither TTLs nor leases without keys, so they are read from the source's list of leases.
+ */
 import { deadlineOf } from '../backup/source/source.ts';
 import type { Connection } from '../client/connection.ts';
 import { currentHeader } from '../client/current-revision.ts';
@@ -11,11 +14,14 @@ export type Reach = (revision: number) => Promise<void>;
 
 type Options = {
   /**
-   * Also asks for the TTLs that the replica already knows, because a lease without keys may have
-   * been granted again with another TTL.
+   * Also asks for the TTLs of leases that the replica already has. A lease without keys may have
+   * ended and been granted again with another TTL, and no watch shows that.
    */
   readonly asksAll?: boolean;
-  /** These steps go with each replay. */
+  /**
+   * These steps are added to each `Replay` call. `replica promote` uses them to keep other replays
+   * on hold.
+   */
   readonly alongside?: readonly StepInit[];
 };
 
@@ -36,9 +42,9 @@ export class LeaseCopy {
   async update(source: Connection, reach: Reach): Promise<ReadonlySet<bigint>> {
     const { replica } = this.#sides;
     const { asksAll = false, alongside = [] } = this.#options;
-    // List the replica's leases before the source's. In the other order, another follower could
-    // copy a new lease in between. That lease would be missing from the source's list, and would be
-    // taken for ended.
+    // List the replica's leases before the source's. In the other order, another `replica follow`
+    // process could copy a new lease in between. That lease would be missing from the source's
+    // list, and would be taken for ended.
     const { revision, ids: unsure } = await replica.unsureLeases();
     const ours = await this.#list(replica.connection);
     const theirs = await this.#currentList(source);
@@ -48,12 +54,12 @@ export class LeaseCopy {
       const some = due.splice(0, leasesPerStep);
       const granted = await this.#withTtls(source, some);
       await replica.replay([...alongside, { leases: { granted, revision } }]);
-      // Drop the leases that have ended since the list. The replica would keep them with their
-      // provisional TTL.
+      // Drop the leases that have ended since they were listed. The replica would otherwise keep
+      // them, with the provisional TTL that it gives a lease when it first sees a key with it.
       for (const id of some) theirs.ids.delete(id);
       for (const { ID } of granted) theirs.ids.add(ID);
-      // Skip the leases that a check has copied meanwhile, so that these queries do not run into
-      // the pause of a switchover.
+      // Skip the leases that `replica check` has copied meanwhile. Otherwise these queries might
+      // still run while the clients are cut off for a promotion.
       if (due.length > 0 && !asksAll) due = dueOf(due, (await replica.unsureLeases()).ids);
     }
     // Wait before ending leases, because a revision that is still on its way may use a lease that

@@ -1,6 +1,10 @@
 /**
- * The follower that the operator runs. It never exits by itself, because kubelet's pauses between
- * restarts grow to five minutes, in which the source may compact past the replica.
+ * The follower as the operator runs it. A follower is the process that replays the changes of one
+ * cluster, the source, on its live copy, the replica. A promotion makes the replica an ordinary
+ * cluster.
+ *
+ * This follower never exits by itself, because kubelet's pauses between restarts grow to five
+ * minutes. In that time the source may compact revisions that the replica still needs.
  */
 import { renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -66,15 +70,18 @@ async function startReporting({ flags }: Call, { clock }: Seeding, text: () => s
   };
 }
 
-/** Returns if the replica has stopped. It may still be promoted by force afterwards. */
+/**
+ * Follows the source, and after a promotion watches it for late writes. Returns if the replica has
+ * stopped following for good. Such a replica may still be promoted by force afterwards.
+ */
 async function serveReplica(call: Call, work: Seeding, state: State): Promise<void> {
   const replica = await openReplica(call, { serializable: true });
   const sides = { ...work, replica };
   const ended = new AbortController();
   try {
     state.report = { ...state.report, problem: '' };
-    // Answer even for a stopped replica, whose source is especially likely to have writes that a
-    // forced promotion would lose.
+    // Answer the operator's request for a promotion even if the replica has stopped following. Its
+    // source is then especially likely to have writes that a forced promotion would lose.
     if (replica.hasEnded) await answerRequest(sides);
     else {
       state.follower = new Follower(sides);

@@ -1,5 +1,10 @@
 /**
- * A promotion is one log entry, and every step before it either only reads or can be repeated. So
+ * A promotion turns a replica, the live copy of a source cluster, into an ordinary cluster that
+ * takes writes. A planned promotion first proves that both clusters are equal. A forced one needs
+ * no source, and may lose changes. The follower is the process that replays the source's changes on
+ * the replica (not a raft follower).
+ *
+ * A promotion is one raft entry, and everything before it either only reads or can be repeated. So
  * after a crash or a lost answer, the command is simply run again.
  */
 import { plural } from '../base/text/plural.ts';
@@ -31,9 +36,15 @@ import { requireSameUsers } from './users.ts';
 export type Planned = {
   /** How long the source must take no write. */
   readonly quietMs: number;
-  /** The fingerprint of the changed users that a person has accepted; empty if none. */
+  /**
+   * The value of `--acknowledge-users`: a fingerprint of the differences in users and roles that a
+   * person has accepted. Empty if there is none.
+   */
   readonly acknowledgedUsers: string;
-  /** The operator's request, which must still be open at the end. */
+  /**
+   * The id of the operator's request for this promotion. The request must not have ended by the
+   * time of the promotion.
+   */
   readonly requestId?: string;
 };
 
@@ -44,7 +55,7 @@ export const quietMsDefault = 1_000;
  */
 const hold = { hold: { ms: 5_000 } };
 const release = { hold: { ms: 0 } };
-/** An attempt fails if a slow member lets a follower's step through after the hold has begun. */
+/** An attempt fails if a slow member lets a follower's replay through after the hold has begun. */
 const attemptsMax = 3;
 /** A forced promotion waits this long for the source. */
 const lookMs = 2_000;
@@ -83,7 +94,8 @@ export async function promotePlanned(sides: Sides, planned: Planned): Promise<vo
 }
 
 /**
- * The pause of a switchover: clients are cut off from the source, but its leases go on expiring.
+ * The time during which clients are cut off from the source, and cannot use the replica yet. The
+ * source's leases go on expiring meanwhile.
  */
 class Pause {
   readonly #sides: Sides;
@@ -110,15 +122,15 @@ class Pause {
   }
 
   /**
-   * The replica is promoted at the revision at which it is held. The source's leases are listed
-   * after that, so the list lacks every lease that had expired by that revision. A lease that
-   * expires after that revision is kept on the replica, with its keys.
+   * Puts the replica on hold, and promotes it at the revision that it has then. The source's leases
+   * are listed after the hold, so the list lacks every lease that had expired by that revision. A
+   * lease that expires on the source after that revision is kept on the replica, with its keys.
    */
   async #attempt({ acknowledgedUsers, requestId }: Planned): Promise<void> {
     const sides = this.#sides;
     const { replica, clock } = sides;
-    // Hold twice. A follower's steps that were already on their way are logged between the two
-    // entries, so the second answer has the final revision.
+    // Hold twice. A follower's replays that were already on their way enter the raft log between
+    // the two holds, so the second answer has the final revision.
     await replica.replay([hold]);
     await replica.replay([hold]);
     if (replica.record.promotion !== undefined) return;
@@ -187,7 +199,8 @@ function hasChanged(error: unknown): boolean {
 export async function requireNoLoss(sides: Sides, readMs = readMsDefault): Promise<void> {
   const { replica, clock, stop, say } = sides;
   const { record, revision } = replica;
-  // A source with another history has other changes under the same revisions.
+  // A source that was restored or emptied has other changes under the same revisions, so they
+  // cannot be compared.
   if (record.promotion !== undefined || record.stop?.reason === 'OtherHistory') return;
   const over = new AbortController();
   const looking = { ...sides, stop: AbortSignal.any([stop, over.signal]) };
@@ -196,7 +209,8 @@ export async function requireNoLoss(sides: Sides, readMs = readMsDefault): Promi
   const giveUp = async (): Promise<FoundWrites | string> => {
     await clock.after(lookMs, looking.stop);
     if (sourceRevision <= revision) return 'it did not answer within two seconds';
-    // A first response may have 1,000 revisions, which take seconds on a busy link.
+    // The first watch response may have 1,000 revisions, which take seconds to arrive over a busy
+    // link.
     await clock.after(Math.max(0, limitMs - clock.monotonicMs()), looking.stop);
     return { revision: sourceRevision, writes: [], isUnknown: true };
   };

@@ -1,4 +1,9 @@
-/** `etcd-ts replica`: a live copy of any etcd, revision for revision, and its promotion. */
+/**
+ * The commands of `etcd-ts replica`. A replica is a cluster that is kept as a live copy of another
+ * cluster, its source. The source may be any etcd, and the copy has the same revisions. The seed is
+ * the first copy, made from a snapshot. The follower is the process that replays later changes. A
+ * promotion makes the replica an ordinary cluster.
+ */
 import { clusterStateFlag, resultFileFlag } from '../backup/restore/member-start.ts';
 import { runUntilStopped } from '../backup/work/run-until-stopped.ts';
 import { systemClock } from '../base/clock.ts';
@@ -221,12 +226,15 @@ async function working(call: Call, run: (work: Seeding) => Promise<void>): Promi
   });
 }
 
-/** Without --endpoints, the source's endpoints are those that were recorded at the seed. */
+/** Without --endpoints, the source's endpoints are those that `replica seed` has recorded. */
 async function sidesOf(call: Call, work: Seeding, replica: Replica): Promise<Sides> {
   return { ...work, replica, source: await sourceFor(call, replica.record.sourceEndpoints) };
 }
 
-/** Prints a changed summary, at most every `everyMs`. Throws once the replica has stopped. */
+/**
+ * Runs the follower, and prints its summary line when that has changed, at most every `everyMs`.
+ * Throws once the replica has stopped following for good.
+ */
 async function runFollower(sides: Sides, { session }: Call, everyMs: number): Promise<void> {
   const { replica, clock, say } = sides;
   const follower = new Follower(sides);

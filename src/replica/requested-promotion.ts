@@ -1,4 +1,9 @@
-/** Answers the operator's requests for a promotion, which are in the replica's record. */
+/**
+ * Answers the operator's requests to promote a replica, that is, to turn the live copy of a source
+ * cluster into an ordinary cluster. The operator writes a request into the replica's record, the
+ * state that the replica's members keep about the copy. This code runs in the follower, the process
+ * that replays the source's changes.
+ */
 import { messageOf } from '../base/text/error-text.ts';
 import type { PromotionRequest } from '../proto/generated/replicapb.ts';
 import { promotePlanned, quietMsDefault, requireNoLoss } from './promote.ts';
@@ -7,14 +12,16 @@ import { Refusal, type Sides } from './sides.ts';
 const lookMs = 100;
 const retryMs = 500;
 /**
- * The follower's own calls refresh the record with each revision, but only once a second while the
- * clients are cut off. So for this long after the last revision, the record is read every `lookMs`.
+ * Each replayed revision also refreshes the record. Once the clients are cut off for a promotion
+ * there are no revisions, and the record would be refreshed only once a second. So for this long
+ * after the last revision, it is read every `lookMs`.
  */
 const pauseMsMax = 30_000;
 
 /**
- * Returns when it is told to stop. A follower that is killed before it has recorded a refusal
- * leaves the request open, and its successor tries again until the request expires.
+ * Answers requests until `stop` aborts, or the replica has stopped or is promoted. A follower that
+ * is killed before it has recorded a refusal leaves the request open, and the next follower tries
+ * again until the request expires.
  */
 export async function answerRequests(sides: Sides): Promise<void> {
   const { replica, clock, stop } = sides;

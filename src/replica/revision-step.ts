@@ -1,4 +1,8 @@
-/** Turns a revision of the source into the step that replays it. */
+/**
+ * A replica is a cluster that is kept as a live copy of another cluster, its source. This file
+ * turns a revision of the source into a step: the part of a `Replay` call that makes the replica
+ * apply that revision.
+ */
 
 import { afterKey, compareBytes, equalBytes, latin1Text } from '../base/bytes.ts';
 import type { Revision } from '../client/change-feed.ts';
@@ -6,11 +10,17 @@ import { methods } from '../proto/generated/descriptors.ts';
 import type { RevisionInit } from '../proto/generated/replicapb.ts';
 import type { Replica } from './sides.ts';
 
-/** From this many deletions on, it is worth two reads to find a shorter form of the step. */
+/**
+ * From this many deletions on, it is worth two reads of the replica to find out whether one range
+ * or one lease can replace their list.
+ */
 const manyDeletions = 1_000;
 /** The tags, lengths and numbers of an encoded change are at most this. */
 const changeOverheadBytes = 48;
-/** Above this size, it is worth more reads to replace even a part of the list by a range. */
+/**
+ * If the list of a revision's changes is larger than this, it is worth more reads to replace even a
+ * part of the list by a range.
+ */
 const listBytesUsualMax = 16 * 1024 * 1024;
 
 export function wholeStep({ revision, atMs, changes }: Revision): RevisionInit {

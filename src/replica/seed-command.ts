@@ -1,4 +1,8 @@
-/** `etcd-ts replica seed`, which the operator also runs before each start of a first member. */
+/**
+ * `etcd-ts replica seed` makes the data directory of a replica's first member from a snapshot of
+ * the source, the cluster that the replica copies. The operator runs it before each start of that
+ * member, and it is skipped if the member has data.
+ */
 import { reasonToSkip, writeResult } from '../backup/restore/member-start.ts';
 import { badArguments } from '../command-support/failure.ts';
 import type { Call } from '../command-support/session/command.ts';

@@ -1,4 +1,8 @@
-/** Makes the data directory of a replica's first member from a snapshot of the source. */
+/**
+ * Makes the data directory of a replica's first member from a snapshot of the source. A replica is
+ * a cluster that is kept as a live copy of another cluster, its source. This first copy is called
+ * the seed.
+ */
 import { randomUUID } from 'node:crypto';
 import { existsSync, statfsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
@@ -50,8 +54,8 @@ export type WantedMember = {
    */
   readonly replaces?: string;
   /**
-   * Refuse a source with authentication, because the operator could not log in to a copy of its
-   * users.
+   * Refuse a source that has authentication on. The replica would have the source's users, and the
+   * operator could not log in to it.
    */
   readonly refusesAuthentication?: boolean;
 };
@@ -100,8 +104,8 @@ export async function seed(work: Seeding, wanted: WantedMember): Promise<Result>
 }
 
 /**
- * Checks all given endpoints, because a follower may use any of them, whichever member the snapshot
- * comes from.
+ * Checks all given endpoints, not only the one that the snapshot comes from, because `replica
+ * follow` may later use any of them.
  */
 async function requireFitEndpoints(source: Source, { members }: ClusterView): Promise<void> {
   const { endpoints } = await source.session.settings();
@@ -127,8 +131,8 @@ async function requireFitting({ source }: Seeding, view: ClusterView, wanted: Wa
   const origins = [view.clusterId, ...(view.replica ? [view.replica.sourceId] : [])];
   if (origins.map(formatId).includes(wanted.replaces ?? '')) {
     const what = `the source is cluster ${wanted.replaces}, which this seed replaces, or its replica`;
-    // This exit code stops the trial from being retried. A retry would pass after any later
-    // promotion of the source.
+    // The operator first tries a seed in temporary space, and does not retry that trial after this
+    // exit code. A retry must not happen, because it would pass as soon as the source is promoted.
     throw badArguments(`${what}: correct the endpoints, or withdraw the request`);
   }
   if (!wanted.refusesAuthentication) return;
@@ -160,8 +164,8 @@ async function download(
     const users = await usersFingerprint(source, connection);
     const seededMs = clock.wallMs();
     const { mark, revision, isCurrent } = await probeMember(source, connection, view.members);
-    // The probe does not say whether its read was refused or unanswered, so repeat the read for its
-    // error.
+    // The probe does not say whether its linearizable read was refused or unanswered, so repeat the
+    // read to get its error.
     if (!isCurrent) await currentRevision(connection, source.answerMs).catch(noQuorum);
     const snapshot = await openBare({ source, connection, member, stop });
     progress.begin('downloading the snapshot', snapshot.bytes, 'bytes');

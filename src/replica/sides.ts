@@ -1,4 +1,7 @@
-/** The two clusters that a replica's commands talk to. test/sim/replica replaces both. */
+/**
+ * The two clusters, or sides, that the `replica` commands talk to: the source, and the replica that
+ * is a live copy of it. The simulation in test/sim/replica replaces both.
+ */
 import { deadlineOf, hashDeadlineOf, type Source } from '../backup/source/source.ts';
 import type { Clock } from '../base/clock.ts';
 import { messageOf } from '../base/text/error-text.ts';
@@ -114,7 +117,7 @@ export class Replica {
   /** Whether the replica's password is given apart from the source's. */
   hasOwnLogin = false;
 
-  /** `serializable` works without the replica's quorum. */
+  /** With `serializable`, the replica's state is read even if it has no quorum. */
   static async open(connection: Connection, times: Source, serializable = false): Promise<Replica> {
     const replica = new Replica(connection, times);
     await replica.refresh(serializable).catch((error: unknown) => {
@@ -132,7 +135,10 @@ export class Replica {
     return deadlineOf(this.#times);
   }
 
-  /** True once the replica has stopped or was promoted, after which it applies no steps. */
+  /**
+   * True once the replica has stopped following for good, or was promoted to an ordinary cluster.
+   * It then replays nothing more.
+   */
   get hasEnded(): boolean {
     return (this.record.promotion ?? this.record.stop) !== undefined;
   }

@@ -1,7 +1,7 @@
 /**
- * Each connection of a replica must reach a single member of etcd, because a lease list or a hash
- * is meaningful only together with the same member's other answers. A balancer of TCP connections
- * is fine; a proxy that balances calls is not.
+ * Checks an endpoint of the source, the cluster that a replica copies. Each connection must reach a
+ * single member, because a lease list or a hash is meaningful only together with the same member's
+ * other answers. A balancer of TCP connections is fine; a proxy that balances calls is not.
  */
 import { deadlineOf, type Source } from '../backup/source/source.ts';
 import type { Connection } from '../client/connection.ts';

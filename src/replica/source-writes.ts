@@ -1,4 +1,8 @@
-/** Tells the writes of the source's clients from the expiries of its leases. */
+/**
+ * Finds out whether clients still write to the source, the cluster that a replica copies. That
+ * matters when the replica is promoted to an ordinary cluster. Deletions by expiring leases do not
+ * count as writes.
+ */
 import { deadlineOf } from '../backup/source/source.ts';
 import { utf8Text } from '../base/bytes.ts';
 import { printable } from '../base/text/printable.ts';

@@ -1,4 +1,8 @@
-/** `etcd-ts replica status`, and the line that a follower prints. */
+/**
+ * `etcd-ts replica status`, and the summary line that the follower prints. A replica is a cluster
+ * that is kept as a live copy of another cluster, its source. The follower is the process that
+ * replays the source's changes on the replica (not a raft follower).
+ */
 import { deadlineOf } from '../backup/source/source.ts';
 import { changedUsersText } from '../base/reports/different-users.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
@@ -28,7 +32,10 @@ export type Status = {
   readonly fields: object;
 };
 
-/** A follower confirms the time about once a second, so a shorter lag is not shown. */
+/**
+ * The follower confirms about once a second that the replica has every change, so a lag below this
+ * is not shown.
+ */
 const shownLagMsMin = 3_000;
 
 const time = (ms: number): string => new Date(ms).toISOString();
@@ -87,8 +94,8 @@ async function askSource(sides: Sides) {
   const { source } = sides;
   const { connection, revision: sourceRevision } = await reachSource(sides);
   const { dbSize } = await connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
-  // This fails without the replica's quorum or the role root there. The follower's report is then
-  // used instead.
+  // Comparing the users fails if the replica has no quorum, or if the caller lacks the role root
+  // there. The follower's last report is used instead.
   const users = await new UserCopy(sides).look(connection, 'read').catch(() => undefined);
   return { sourceRevision, sourceBytes: dbSize, ...users };
 }
@@ -122,7 +129,9 @@ async function promotedStatus(sides: Sides): Promise<Status> {
   };
 }
 
-/** From the follower's last report. */
+/**
+ * Sums up the replica in one line. The source's figures are those of the follower's last report.
+ */
 export function summaryLine(replica: Replica, nowMs: number): string {
   const { record, revision, storeBytes } = replica;
   const { sourceRevision = 0, sourceBytes = 0 } = record.report ?? {};

@@ -1,6 +1,7 @@
 /**
- * Protects the member of `etcd-ts replica try` as well as its source is protected, against other
- * users of the machine and against web pages.
+ * `etcd-ts replica try` runs a local member with a copy of another cluster, the source. If the
+ * source demands credentials, the copy must not be open to other users of the machine, or to web
+ * pages. This file chooses the certificates and flags for that.
  */
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,8 @@
-/** `etcd-ts replica try`: a seed, one local member and a follower, as one command. */
+/**
+ * `etcd-ts replica try` runs a live copy (a replica) of a cluster on this machine. This file makes
+ * the data directory from a snapshot, which is called seeding, and starts the replica's only
+ * member.
+ */
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,9 +18,9 @@ import { secure } from './trial-security.ts';
 export type Trial = {
   readonly replica: Replica;
   readonly url: string;
-  /** etcdctl's flags for its certificate, if it has one. */
+  /** etcdctl's flags for the member's certificate, if it has one. */
   readonly tlsFlags: readonly string[];
-  /** The flags with which other commands of `etcd-ts replica` reach it. */
+  /** The flags with which other commands of `etcd-ts replica` reach the member. */
   readonly flags: readonly string[];
   /** Rejects when the member ends by itself. */
   readonly failed: Promise<never>;

@@ -1,6 +1,7 @@
 /**
- * Everything that a watch does not deliver: compactions, leases, changes of users, and the
- * comparison of hashes.
+ * The follower is the process that replays the changes of one cluster, the source, on its live
+ * copy, the replica. These are its periodic jobs for everything that a watch does not deliver:
+ * compactions, leases, changes of users, and the comparison of hashes.
  */
 import { deadlineOf } from '../backup/source/source.ts';
 import { hasEtcdError } from '../client/call-error.ts';
@@ -52,8 +53,8 @@ export class Upkeep {
   }
 
   /**
-   * An endpoint that the seed would refuse is only reported here, because keys still arrive through
-   * it.
+   * Throws for an endpoint that `replica seed` would refuse, such as a proxy that balances calls.
+   * The follower reports the error and goes on, because keys still arrive through such an endpoint.
    */
   async #checkEndpoint(source: Connection): Promise<void> {
     if (this.#checked !== source) await requireOneMember(this.#sides.source, source);

@@ -1,4 +1,8 @@
-/** What a promotion and the status need to know of users. `users/user-copy.ts` copies them. */
+/**
+ * Tells whether a replica has the same users and roles as the cluster that it copies, its source.
+ * This matters when the replica is promoted to an ordinary cluster. `users/user-copy.ts` does the
+ * copying.
+ */
 import { changedUsersText } from '../base/reports/different-users.ts';
 import type { Connection } from '../client/connection.ts';
 import type { ReplicaRecord } from '../proto/generated/replicapb.ts';
@@ -19,7 +23,10 @@ export async function requireSameUsers(
     throw new Refusal('UsersChanged', changedUsersText(users, usersLeft));
 }
 
-/** What differed when a follower last looked. Undefined if nothing did. */
+/**
+ * Describes how the users differed when `replica follow` last compared them. Undefined if they were
+ * equal.
+ */
 export function usersLeftText({ report, seededUsers }: ReplicaRecord): string | undefined {
   if (!report?.users || report.users === seededUsers) return undefined;
   return `at the follower's last look, ${report.usersLeft}`;

@@ -1,4 +1,8 @@
-/** Decides when a follower compares hashes, and records the result on the replica. */
+/**
+ * Decides when a replica's HashKV is compared with that of the cluster that it copies, its source,
+ * and records the result on the replica. If both clusters have kept the hash of a compaction, those
+ * hashes are compared, which costs nothing. Otherwise both must hash all their keys.
+ */
 import { deadlineOf } from '../backup/source/source.ts';
 import type { Connection } from '../client/connection.ts';
 import { methods } from '../proto/generated/descriptors.ts';
@@ -15,7 +19,10 @@ const retryMs = 5_000;
 export class Verification {
   readonly #sides: Sides;
   readonly #reach: Reach;
-  /** The compaction before the replica's latest, until its hashes have been compared. */
+  /**
+   * The revision of the replica's last compaction but one, until the hashes of that compaction have
+   * been compared.
+   */
   #uncompared: number | undefined;
   readonly #dueMs = { daily: 0, retry: 0 };
 
@@ -24,7 +31,10 @@ export class Verification {
     this.#reach = reach;
   }
 
-  /** The replica has repeated a compaction. `previous` is 0 if it was the first. */
+  /**
+   * Notes that the replica has repeated a compaction of the source. `previous` is the revision of
+   * the compaction before it, or 0 if there was none.
+   */
   compacted(previous: number): void {
     this.#uncompared = previous;
   }
@@ -43,8 +53,9 @@ export class Verification {
   }
 
   /**
-   * A large store is hashed once a day, if the compactions have not proved equality, and never on
-   * the source's leader.
+   * Hashes all keys if that is due. A small store is hashed whenever equality is unproved. A large
+   * store is hashed once a day, only if the compactions have not proved equality, and not if the
+   * source's member leads.
    */
   async #hashIfDue(source: Connection, kept: Verdict | undefined): Promise<Verdict | undefined> {
     const sides = this.#sides;

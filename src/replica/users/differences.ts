@@ -1,6 +1,6 @@
 /**
- * Describes how the replica's users differ from the source's. The texts also suit a promoted
- * replica.
+ * Describes how the users of a replica differ from those of the cluster that it copies, its source.
+ * The texts are worded so that they stay true after the replica has become an ordinary cluster.
  */
 import { createHash } from 'node:crypto';
 import { shortened } from '../../base/text/shortened.ts';
@@ -25,7 +25,10 @@ export type Cause = keyof typeof remedies;
 
 export type Difference = {
   readonly cause: Cause;
-  /** A `version` note stands for changes that cannot be named. */
+  /**
+   * What differs (facts.ts). A `version` note says that the source's auth revision has changed, but
+   * that it is not known how.
+   */
   readonly fact: Fact | Note;
   /** The replica has the fact, and the source does not. */
   readonly isLost?: boolean;
@@ -39,8 +42,8 @@ const unnamed: Partial<Record<Cause, string>> = {
 const shownMax = 5;
 const nameLengthMax = 48;
 /**
- * The text is kept short, because it is stored in a condition, and in the replica's record, which
- * every revision rewrites.
+ * The text is kept short, because it is stored in a condition, and in the replica's own state,
+ * which is written again with every replayed revision.
  */
 const textLengthMax = 800;
 
@@ -71,7 +74,10 @@ function withoutDetails(differences: readonly Difference[]): readonly Difference
   return differences.filter((one) => isWhole(one) || !whole.has(subjectOf(one)));
 }
 
-/** Any further difference changes the fingerprint, and so does a further change of a password. */
+/**
+ * A short digest of the differences, by which a person accepts exactly these. Any further
+ * difference changes it, and so does a further change of a password.
+ */
 export function fingerprintOf(differences: readonly Difference[]): string {
   const lines = differences.map(({ fact, isLost = false }) => JSON.stringify([fact, isLost]));
   return shortDigest(lines.sort());

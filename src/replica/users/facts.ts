@@ -1,4 +1,8 @@
-/** Users and roles as a set of facts, each of which one Auth call can make true or false. */
+/**
+ * Represents users and roles as a set of facts, such as "user ann has the role app". One call of
+ * etcd's Auth API can make each fact true or false. A replica compares its facts with those of the
+ * cluster that it copies, its source.
+ */
 import { createHash } from 'node:crypto';
 import { emptyBytes, latin1Text, utf8Text } from '../../base/bytes.ts';
 import {
@@ -27,8 +31,8 @@ export const unknownDigest = '?';
 export const emptyDigest = digestOf(emptyBytes);
 
 /**
- * The slot of a fact is the fact without its value. A new password or permission replaces the old
- * one in the same slot.
+ * A fact's slot is the fact without its value, such as "the password of ann". A new password or
+ * permission replaces the old one in the same slot.
  */
 export function slotOf(fact: readonly string[]): string {
   const hasValue = ['password', 'permission', 'own'].includes(fact[0] ?? '');
@@ -48,8 +52,9 @@ export function digestOf(hash: Uint8Array): string {
 }
 
 /**
- * Leaves out the operator's user and the bookkeeping roles, which belong to one site. Also leaves
- * out the role root, whose permissions have no effect.
+ * Leaves out the operator's user, and the two roles in which the operator and the replica keep
+ * their bookkeeping, because each cluster has its own. Also leaves out the role root, whose
+ * permissions have no effect.
  */
 export function factsOf({ users, roles, isEnabled }: AccessState): Map<string, Fact> {
   const facts = new Map<string, Fact>();

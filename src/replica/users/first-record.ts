@@ -1,18 +1,24 @@
 /**
- * Begins the source record (source-record.ts) of a replica that has none, because release 0.8
- * seeded it or the record's role was deleted.
+ * A replica keeps a record of the users of the cluster that it copies, its source. The record is
+ * stored in an etcd role, with one mark for each fact about a user or role (source-record.ts).
+ *
+ * This file begins the record of a replica that has none, because release 0.8 made the replica or
+ * the role was deleted.
  */
 import type { UserChangeInit } from '../../proto/generated/etcdtspb.ts';
 import { type Facts, isSame, slotOf } from './facts.ts';
 import type { OwnUsers, Wanted } from './plan.ts';
 import { addRecord, type Mark, mark, settledMarks, unsure } from './source-record.ts';
 
-/** The side whose users are still those of the seed. */
+/**
+ * Which cluster still has the users that the source had when the replica was first copied from it
+ * (the seed).
+ */
 export type Unchanged = 'source' | 'replica' | 'neither';
 
 /**
- * Returns the changes that write the record. They change no user. The version is written last, so
- * an interrupted attempt is resumed.
+ * Returns the changes that write the record. They change no user. The source's auth revision is
+ * written last, so a record without it shows an interrupted attempt, which is then resumed.
  */
 export function beginRecord(
   own: OwnUsers,

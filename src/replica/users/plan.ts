@@ -1,7 +1,14 @@
 /**
- * Plans one round of copying users. A change is marked in the record before it is made, and is
- * marked as settled in a later round that sees its effect. So any part of a round may be lost. If a
- * round arrives late, its marks arrive with it, and they tell the next round what to undo.
+ * Plans one round of copying users and roles to a replica from its source, the cluster that it
+ * copies. A round reads both clusters, and then sends one list of changes to the replica.
+ *
+ * Users and roles are compared as facts, such as "ann has the role app". A fact's slot is the fact
+ * without its value (facts.ts). The replica keeps a record with a mark for each fact of the source,
+ * which says whether the fact has been copied (source-record.ts).
+ *
+ * A change is marked in the record before it is made, and is marked as settled in a later round
+ * that sees its effect. So any part of a round may be lost. If a round arrives late, its marks
+ * arrive with it, and they tell the next round what to undo.
  */
 import { base64, emptyBytes, utf8Text } from '../../base/bytes.ts';
 import { entryPrefixes, userRecordRole } from '../../base/reports/reserved-users.ts';
@@ -140,9 +147,9 @@ class Round {
   remove(fact: Fact): void {
     if (fact[0] === 'password') this.#noteOwn(fact[1], undefined);
     if (fact[0] === 'password' || !this.#own.facts.has(slotOf(fact))) {
-      // Remove the fact although the replica lacks it, because another follower's addition may
-      // enter the log just before this round. Without its mark, that fact would count as added by
-      // hand, and would stay.
+      // Remove the fact although the replica lacks it, because another `replica follow` process may
+      // add it just before this round. Without its mark, that fact would count as added by hand,
+      // and would stay.
       if (this.#mayBeAdded(fact)) this.changes.push(removalOf(fact));
       this.changes.push(...this.#marksOf(fact).map((one) => unmark(one.fact)));
       return;
@@ -166,7 +173,7 @@ class Round {
     const owner = this.#own.ownerOf(fact);
     if (before === 'settled') {
       // The replica's operator or administrator decides these facts. Report the difference, because
-      // clients would miss them after a promotion.
+      // clients would miss them once they are switched to the replica.
       if (owner !== undefined && fact[0] !== 'password' && !isSame(own, fact))
         this.differences.push({ fact, cause: owner });
       return;
@@ -189,8 +196,8 @@ class Round {
   }
 
   /**
-   * Whether a round may have added the fact. Also false for the role root, because etcd refuses to
-   * delete it.
+   * Whether a round may have added the fact. Always false for the role root, because etcd refuses
+   * to delete it.
    */
   #mayBeAdded(fact: Fact): boolean {
     const state = this.#stateOf(fact);
@@ -228,7 +235,8 @@ class Round {
 
   /**
    * Compares a password that is never copied. Hashes are salted, so equal passwords have different
-   * hashes. The two count as equal once both sides have changed their password.
+   * hashes. After the source has changed the password, the two count as equal again once the
+   * replica's password has changed too.
    */
   #comparePassword(fact: PasswordFact, own: string | undefined, cause: Cause): void {
     const [, name, digest] = fact;

@@ -1,8 +1,10 @@
 /**
- * The record of what a replica knows about its source's users, and how far it has followed them.
- * Like the operator's list of its own users, the record is stored as an etcd role that no user has,
- * with one permission for each mark. So it changes in the same order as the users, and members of
- * every release keep it.
+ * A replica keeps a record of the users and roles of its source, the cluster that it copies. The
+ * record has one mark for each fact, such as "ann has the role app" (facts.ts). The mark says
+ * whether that fact has been copied.
+ *
+ * The record is stored as an etcd role that no user has, with one permission for each mark. So it
+ * changes in the same order as the users, and members of every release keep it.
  */
 import { compareBytes, emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import {
@@ -32,8 +34,8 @@ export type Note =
   /** The source may have passwords that the record lacks. */
   | readonly [kind: 'unsure', nothing: '']
   /**
-   * A password that is never copied: the replica's digest when its password last counted as equal
-   * to the source's.
+   * For a password that is never copied, such as root's: the digest of the replica's password at
+   * the time when it last counted as equal to the source's.
    */
   | readonly [kind: 'own', user: string, digest: string];
 
@@ -56,7 +58,10 @@ const lengths: Readonly<Record<string, number>> = {
 
 export class SourceRecord {
   readonly exists: boolean;
-  /** The marks by slot. A slot has two marks while one replaces the other. */
+  /**
+   * The marks by slot, which is the fact without its value. A slot has two marks while one replaces
+   * the other, as when a password changes.
+   */
   readonly marks = new Map<string, Mark<Fact>[]>();
   readonly #notes = new Map<string, Note[]>();
 
@@ -91,7 +96,7 @@ export class SourceRecord {
     return this.#notes.get(`own ${user}`) ?? [];
   }
 
-  /** The source's facts at the last look. */
+  /** The source's facts as they were when it was last read. */
   sourceFacts(): Map<string, Fact> {
     const facts = new Map<string, Fact>();
     for (const [slot, marks] of this.marks) {
@@ -113,7 +118,7 @@ export function unmark(fact: Fact | Note): UserChangeInit {
   return { authRoleRevokePermission: { role, key: keyOf(fact) } };
 }
 
-/** The marks of a replica that has followed all of `source`, and whose facts are `own`. */
+/** The marks of a replica that has copied all facts of `source`, and whose own facts are `own`. */
 export function settledMarks(source: Facts, own: Facts): readonly Mark[] {
   return [...source].flatMap(([slot, fact]): Mark[] => {
     const mine = own.get(slot);
@@ -124,8 +129,8 @@ export function settledMarks(source: Facts, own: Facts): readonly Mark[] {
 }
 
 /**
- * The users that a seed begins with. `own` is the snapshot's state with root's new password. The
- * auth revision is kept, because clients may bring JSON web tokens that contain it.
+ * The users that a new replica begins with. `own` is the snapshot's state with root's new password.
+ * The auth revision is kept, because clients may bring JSON web tokens that contain it.
  */
 export function seededAccess(snapshot: AccessState, own: AccessState): AccessState | undefined {
   if (isUntouched(snapshot)) return undefined;

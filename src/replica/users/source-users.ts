@@ -1,4 +1,7 @@
-/** Reads the source's users, and no more often than they change. */
+/**
+ * Reads the users and roles of the source, the cluster that a replica copies. They are read again
+ * only if they may have changed.
+ */
 
 import { membersToAsk } from '../../backup/save/choose-member.ts';
 import { AccessReader, isUnimplemented, versionOf } from '../../backup/source/access-reader.ts';
@@ -19,7 +22,7 @@ import { shortDigest } from './differences.ts';
 
 const { AuthStatus, UserList, UserGet, RoleList, RoleGet } = methods.Auth;
 
-/** A thousand users are then listed in a few round trips. */
+/** With this many concurrent calls, a thousand users are listed in a few round trips. */
 const callsAtOnce = 256;
 /**
  * On etcd 3.4, listing costs one log entry for each name. This pause limits that to about ten
@@ -56,7 +59,10 @@ export class SourceUsers {
     return JSON.stringify([...users, ...roles]) !== JSON.stringify(known);
   }
 
-  /** One round trip. Undefined for etcd 3.4. */
+  /**
+   * Asks for the auth revision and whether authentication is on, in one round trip. Undefined for
+   * etcd 3.4, which lacks the call.
+   */
   version(connection: Connection): Promise<AccessVersion | undefined> {
     return versionAt(this.#sides.source, connection);
   }
@@ -129,7 +135,7 @@ export const emptyFingerprints: readonly string[] = [
 
 /**
  * Computes the fingerprint that is stored as `seededUsers`, and that shows whether the source's
- * users have changed since the seed.
+ * users have changed since the replica was first copied from it.
  */
 export async function usersFingerprint(source: Source, connection: Connection): Promise<string> {
   const version = await versionAt(source, connection);

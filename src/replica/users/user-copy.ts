@@ -1,8 +1,14 @@
 /**
- * Applies each change of the source's users and roles to the replica once. Every round reads the
- * replica before the source, and the replica applies the changes only if it still has the auth
- * revision that was read. So a follower that was paused cannot undo what another one has copied
- * meanwhile.
+ * Copies each change of users and roles, once, to a replica from its source, the cluster that it
+ * copies. The follower is the process that replays the source's changes on the replica (not a raft
+ * follower).
+ *
+ * A look compares both clusters, and copies in rounds until nothing is left to do. What has been
+ * copied is noted in a record on the replica (source-record.ts).
+ *
+ * Every round reads the replica before the source, and the replica applies the changes only if it
+ * still has the auth revision that was read. So a follower that was paused cannot undo what another
+ * one has copied meanwhile.
  */
 import { AccessReader, versionOf } from '../../backup/source/access-reader.ts';
 import { messageOf } from '../../base/text/error-text.ts';
@@ -29,8 +35,8 @@ import {
 import { wantedAsRecorded, wantedFrom } from './wanted.ts';
 
 /**
- * The fields of the follower's report. If nothing differs, `users` equals the record's
- * `seededUsers`.
+ * The fields of the follower's report. `users` is a fingerprint of the differences, and `usersLeft`
+ * describes them. If nothing differs, `users` equals the replica's `seededUsers`.
  */
 export type UsersReport = { readonly users: string; readonly usersLeft: string };
 
@@ -49,7 +55,7 @@ export class UserCopy {
   report: UsersReport = { users: '', usersLeft: '' };
   readonly #sides: Sides;
   readonly #source: SourceUsers;
-  /** The replica's version when the last look found nothing to do. */
+  /** The replica's auth revision when the last look found nothing to do. */
   #seen: AccessVersion | undefined;
   #snapshot: AccessState | undefined;
   /** These times are from the monotonic clock. */
@@ -61,7 +67,10 @@ export class UserCopy {
     this.#source = new SourceUsers(sides);
   }
 
-  /** A follower's step. */
+  /**
+   * The follower calls this periodically. It makes a look if either cluster's users may have
+   * changed.
+   */
   async turn(source: Connection): Promise<void> {
     const { clock, say } = this.#sides;
     const nowMs = clock.monotonicMs();
@@ -76,9 +85,9 @@ export class UserCopy {
   }
 
   /**
-   * Reports what differs. Unless `how` is `read`, it first copies what it can. With `follow`, the
-   * source's users are read even if the record has their version, because a follower has the time
-   * to correct the record.
+   * Makes a look, and reports what differs. Unless `how` is `read`, it first copies what it can.
+   * The source's users are normally not read if the record already has their auth revision. With
+   * `follow` they are read anyway, because a follower has the time to correct the record.
    */
   async look(source: Connection, how: 'follow' | 'copy' | 'read'): Promise<UsersReport> {
     this.#seen = undefined;
@@ -90,8 +99,8 @@ export class UserCopy {
   }
 
   /**
-   * This is a separate step of the follower, so that a download never delays the deletion of a
-   * user.
+   * Downloads a snapshot of the source if password hashes are missing. The follower runs this apart
+   * from `turn`, so that a download never delays the deletion of a user.
    */
   async fetchPasswords(): Promise<void> {
     const { replica, clock, stop, say } = this.#sides;
@@ -127,7 +136,8 @@ export class UserCopy {
       const snapshot = this.#snapshot;
       const own = new OwnUsers((await reader.read(replica.connection)).state);
       const { changes: all, differences } = await this.#plan(source, own, caller, how === 'follow');
-      // The record has the snapshot's passwords by now.
+      // Nothing is left to copy, so the record has the snapshot's passwords, and the snapshot can
+      // be dropped.
       if (all.length === 0 && snapshot === this.#snapshot)
         [this.#seen, this.#snapshot] = [own.state, undefined];
       const changes = all.slice(0, limits.replay.stepsMax);

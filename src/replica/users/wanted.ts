@@ -1,4 +1,8 @@
-/** Completes a reading of the source with what the record and a snapshot know of its passwords. */
+/**
+ * Works out which users and passwords a replica should have. A listing of the users of its source,
+ * the cluster that it copies, has no password hashes if that is Go etcd. They are filled in from a
+ * snapshot of the source, and from the replica's record of what it has copied (source-record.ts).
+ */
 import { utf8Text } from '../../base/bytes.ts';
 import { type AccessState, withLoginsOf } from '../../etcd/db/restore/access-state.ts';
 import { type Facts, factsOf, passwordSlot, stepsBetween, unknownDigest } from './facts.ts';
@@ -42,7 +46,7 @@ export function wantedFrom(
 
 /**
  * The source's users as the record has them, for a caller that has asked the source only for its
- * version.
+ * auth revision.
  */
 export function wantedAsRecorded(record: SourceRecord): Wanted {
   const { version: authRevision = 0, isUnsure } = record;
