@@ -1,6 +1,6 @@
 /**
- * Asks the members which clients are connected. The status lists only the clients that are already
- * at risk.
+ * Asks the members which clients are connected. The EtcdCluster's status is not enough, because it
+ * lists only the clients that a pending change would cut off.
  */
 
 import type { ClientSummary } from '../base/reports/client-summary.ts';

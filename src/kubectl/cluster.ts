@@ -65,7 +65,10 @@ export function chooseOne(
   );
 }
 
-/** A spec that this version refuses counts as empty, so that the status can still be read. */
+/**
+ * If this version of the plugin finds the spec invalid, it takes the spec as empty, so that the
+ * status can still be read.
+ */
 export function clusterOf(stored: StoredObject): Cluster {
   let parsed = parseEtcdCluster(stored, 'stored');
   if (parsed.kind === 'refused') parsed = parseEtcdCluster({ ...stored, spec: {} }, 'stored');
@@ -119,7 +122,10 @@ export function requireUnpaused(call: CommandContext, { name, metadata }: Cluste
   throw new Error(`nothing was changed: ${name} is paused; to resume it: ${resume}`);
 }
 
-/** Whether the cluster has its size and a leader, and every member that should run votes. */
+/**
+ * Whether the cluster has a leader and as many members as its spec asks for, and every member is
+ * ready unless it was stopped with `spec.fencedMembers`.
+ */
 export function isFullyAvailable({ spec, status }: Cluster): boolean {
   const fenced = status.fencedMembers ?? [];
   return (
@@ -140,8 +146,8 @@ export async function podsOf(
     namespace,
     matching(clusterSelector(cluster)),
   );
-  // Pods without a member label are left out, because a trial restore may have the cluster's label
-  // too.
+  // Pods without a member label are left out, because the pod that tests a backup by restoring it
+  // may have the cluster's label too.
   const memberOf = (pod: V1Pod) => pod.metadata?.labels?.[labelKeys.member] ?? '';
   return new Map(items.filter(memberOf).map((pod) => [memberOf(pod), pod]));
 }

@@ -28,15 +28,15 @@ export type Kubernetes = {
     options?: { readonly container: string; readonly timeoutMs: number },
   ) => Promise<string>;
   /**
-   * Runs a command whose output is too large to hold, and throws if it fails; absent without
-   * kubectl.
+   * Runs a command whose output is too large to hold, and throws if it fails. Absent if kubectl is
+   * not installed.
    */
   readonly execStream?: (
     pod: string,
     command: readonly string[],
     options: StreamOptions & { readonly container: string },
   ) => AsyncIterable<Uint8Array>;
-  /** Runs `kubectl apply` as a server-side dry run; absent without kubectl. */
+  /** Runs `kubectl apply` as a server-side dry run. Absent if kubectl is not installed. */
   readonly dryRun?: (args: readonly string[], input: Uint8Array | string) => Promise<DryRunResult>;
 };
 
@@ -73,7 +73,7 @@ export type CommandContext = Kubernetes &
 export interface Command extends CommandSyntax<Command> {
   /**
    * How many arguments follow CLUSTER. With `passed`, all arguments that the plugin does not know
-   * are passed on.
+   * are passed on to `ctl` or `top`.
    */
   readonly takes?: number | 'passed';
   /** The exit code after an error, if it is not 1. */

@@ -1,4 +1,7 @@
-/** A cluster's problems, the most urgent first, with the commands that fix them. */
+/**
+ * Lists a cluster's problems (findings) for `kubectl etcd status`, the most urgent first, with the
+ * commands that fix them. A remedy is such a command that the operator has put into the status.
+ */
 
 import { plural } from '../base/text/plural.ts';
 import { formatRemedy } from '../operator/api/cluster/remedies.ts';
@@ -40,7 +43,10 @@ const troubles: readonly (readonly [Condition['type'], Condition['status']])[] =
   ['FaultTolerant', 'False'],
 ];
 
-/** The phases in which a takeover waits for a person. */
+/**
+ * A takeover moves the etcd of another StatefulSet to the operator. In these phases it waits for a
+ * person.
+ */
 const takeoverWaits: Partial<Record<Phase, string>> = {
   Planned: 'the takeover is only planned, and the old StatefulSet still runs the cluster',
   Held: 'the takeover holds the old cluster version until you finish it or roll it back',
@@ -103,11 +109,13 @@ function takeoverFindings(cluster: Cluster): readonly Finding[] {
 function conditionFindings(call: CommandContext, cluster: Cluster): readonly Finding[] {
   const { name, status } = cluster;
   return troubles.flatMap(([type, bad]) => {
-    // These two conditions still raise alerts during a hibernation.
+    // During a hibernation only Stalled and DataLossPossible are shown, because they still raise
+    // alerts.
     if (status.phase === 'Hibernated' && type !== 'Stalled' && type !== 'DataLossPossible')
       return [];
     const found = conditionIn(status, type);
-    // The certificates are in order, but applications have a deadline.
+    // This condition reports no fault of the certificates. It is shown because applications must
+    // reload them by a deadline.
     if (found?.reason === 'RestartClients') return { what: found.message };
     if (found?.status !== bad || found.reason === 'MembersUnhealthy') return [];
     if (isLockedOut(cluster) && followsFromLockOut(found)) return [];
@@ -136,8 +144,9 @@ function releaseFindings({ status }: Cluster): readonly Finding[] {
 }
 
 /**
- * Reports a follower that has not started, and a comparison that was not possible. A new replica
- * has not been compared yet either, but its condition has no message, so it is not reported.
+ * Reports two doubts about a replica, the live copy of another cluster: the process that replays
+ * the changes has not started, or the hashes could not be compared. A new replica has not been
+ * compared yet either, but its condition has no message, so it is not reported.
  */
 function replicaDoubts({ status }: Cluster): readonly Finding[] {
   const [following, verified] = [conditionIn(status, 'Following'), conditionIn(status, 'Verified')];
@@ -161,12 +170,15 @@ function memberFindings(
   const findings: Finding[] = [];
   const hasRemedy = status.remedies?.some((remedy) => remedy.member === name);
   const isSurvivor = status.phase === 'QuorumLost' && state === 'Unready' && cause === undefined;
-  // The table of members already shows a lost volume, and describing the pod would not help.
+  // A member whose volume is lost gets no finding. The table of members already shows that, and
+  // describing the pod would not help.
   const isGone = state === 'Lost' && cause === 'Volume';
-  // The condition StorageHealthy already reports this.
+  // A member with damaged data gets no finding, because the condition StorageHealthy already
+  // reports it.
   const isDamaged = state === 'Unready' && cause === 'Data';
   if (reason && !hasRemedy && !isSurvivor && !isGone && !isDamaged && !isJoining(cluster, name)) {
-    // Prefer this warning, which also says what becomes of the member.
+    // If the member is stuck on a dead node, prefer the operator's warning, which also says what
+    // becomes of the member.
     const stranded = status.warningDetails?.find(
       (one) => one.reason === 'MemberStranded' && one.member === name,
     );
@@ -202,7 +214,10 @@ function isForming({ clock }: CommandContext, { status }: Cluster): boolean {
   return reason === 'NotFormed' && isYoung && conditionIn(status, 'Stalled')?.status !== 'True';
 }
 
-/** A joining learner gets no finding, because the step in progress says what it waits for. */
+/**
+ * A joining learner gets no finding, because the condition Progressing already says what it waits
+ * for.
+ */
 function isJoining({ status: { phase, members } }: Cluster, name: string): boolean {
   return phase === 'Progressing' && members.some((one) => one.name === name && one.isLearner);
 }

@@ -29,16 +29,20 @@ export const loginTimeoutMs = 600_000;
 const execMs = 90_000;
 
 /**
- * A shell script that ends kubectl and its credential plugin when descriptor 3 closes without a
- * line. That happens even if this process is killed. Ctrl-C is ignored, because `ctl lock` still
- * needs the connection to unlock.
+ * A shell script that runs kubectl, and kills it and its credential plugin when this process ends,
+ * even by SIGKILL. The script notices that by descriptor 3, a pipe from this process, which then
+ * closes without having carried a line. Ctrl-C is ignored, because `ctl lock` still needs the
+ * connection to unlock.
  */
 const supervised = `trap '' INT; sockets=$1; shift
 (trap '' TERM HUP; read -r _ <&3 && exit
   pkill -P $$; kill $$; [ -z "$sockets" ] || rm -rf -- "$sockets") >/dev/null 2>&1 &
 exec "$@" 3<&-`;
 
-/** kubectl's own log repeats errors that its responses carry, and reports each closed tunnel. */
+/**
+ * Matches the lines of kubectl's own log, which are dropped. They repeat errors that its responses
+ * carry, and report each closed tunnel.
+ */
 const logLines = /^E\d{4} [\d:.]+ +\d+ \S+\] .*\n/gm;
 
 /**

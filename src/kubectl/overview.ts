@@ -1,4 +1,7 @@
-/** What `status` shows. It needs only the EtcdCluster; every other source adds to it if it can. */
+/**
+ * Gathers what `kubectl etcd status` shows. Only the EtcdCluster is required. The members, Secrets
+ * and backups add to it if they can be read.
+ */
 import { messageOf } from '../base/text/error-text.ts';
 import { readEtcdBackup } from '../operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../operator/api/backup/etcd-backup-schedule.ts';
@@ -73,7 +76,8 @@ export async function overviewOf(call: CommandContext, cluster: Cluster, isRepea
       .map((one) => `${one.name} is being replaced`),
     ...((await backupsUnderWay(call, cluster, backups).catch(skip)) ?? []),
   ];
-  // What a planned step waits for needs no attention, unless the cluster suffers from it.
+  // If the operator is carrying out a change, whatever that waits for is shown as progress and not
+  // as a problem. That holds only while the phase is Healthy or Progressing.
   const isPlanned = ({ what }: Finding): boolean =>
     ['Healthy', 'Progressing'].includes(status.phase) && underWay.some((one) => one.endsWith(what));
   const findings = findingsOf(call, cluster, members, schedules?.length === 0);
@@ -115,12 +119,12 @@ function replicaOf(cluster: Cluster) {
   );
 }
 
-/** An operator that runs reports a missed deadline well within this time. */
+/** A running operator reports within this time that an operation has missed its deadline. */
 const REPORT_MS = 60_000;
 
 /**
- * Detects a stale status. A status has no heartbeat, so the operator's absence shows only in facts
- * that contradict the status.
+ * Detects that the operator has stopped updating the status. A status has no heartbeat, so that
+ * shows only in facts that contradict it, such as another leader.
  */
 function stalenessOf(
   call: CommandContext,
@@ -171,7 +175,7 @@ async function membersOf(
   const answers = await Promise.all(
     askers.map(async (ask) => await ask?.(methods.Maintenance.Status, {}).catch(skip)),
   );
-  // Ask a member, because the status has only the fullest prefixes, with older figures.
+  // Ask a member, because the status has only the fullest prefixes, and their usage there is older.
   const counting = askers.find((_, at) => answers[at]?.isLearner === false);
   const counts = cluster.status.quotas?.prefixes.length
     ? await counting?.(methods.Top.Quotas, {}).catch(skip)
@@ -203,7 +207,8 @@ function membersFrom(
       dbSizeInUse,
       quota: live?.dbSizeQuota,
     };
-    // An old member of a takeover has its pod's name, and none of our labels.
+    // While the operator takes over another StatefulSet, a member that still runs there is named
+    // like its pod, and that pod has none of the operator's labels.
     const isOld = cluster.status.takeover !== undefined && recorded.workload === undefined;
     const pod = isOld
       ? node && !recorded.isLearner
@@ -252,7 +257,10 @@ async function certificatesOf(call: CommandContext, cluster: Cluster) {
   return await Promise.all(reads);
 }
 
-/** An EtcdBackup cannot change, so a corrected schedule does not help one that is pending. */
+/**
+ * Describes the unfinished EtcdBackups. An EtcdBackup cannot be changed, so a pending one keeps its
+ * settings even after its schedule was corrected. The text then says how to replace it.
+ */
 async function backupsUnderWay(
   call: CommandContext,
   cluster: Cluster,
@@ -287,8 +295,8 @@ async function schedulesOf(call: CommandContext, cluster: Cluster) {
     const { metadata, status, schedule, timeZone, continuous, run } =
       readEtcdBackupSchedule(stored);
     const ranges = status?.continuous?.restorable ?? [];
-    // Prefer this cluster's own range, because the last range at the destination may be from a
-    // drill.
+    // Prefer this cluster's own range, because the last range in the backups may be that of a
+    // cluster that was restored as a test.
     const own = ranges.findLastIndex(({ clusterID }) => clusterID === cluster.status.clusterID);
     const restorable = ranges.at(own);
     return {

@@ -3,7 +3,8 @@ import { catalog, missingCommands } from '../ctl/catalog.ts';
 
 /**
  * Sorts the words of `ctl` or `top` into `COMMAND [CLUSTER] OWN-FLAGS -- OTHERS`, so that people
- * may leave the dashes out. All of the plugin's own flags take a value.
+ * may leave out the `--`. For example, `ctl get a -n ns` becomes `ctl -n ns -- get a`. All of the
+ * plugin's own flags take a value.
  */
 export function withArgumentSeparator(
   own: readonly Flag[],
@@ -23,7 +24,8 @@ export function withArgumentSeparator(
     else words.push(word);
   }
   const [command = '', first = '-', second, third = ''] = words;
-  // A cluster that has the name of an etcdctl command must be followed by the dashes.
+  // In `kubectl etcd ctl get …`, `get` is taken for etcdctl's command. So a cluster that is named
+  // `get` must be followed by `--`.
   const isEtcdctlCommand =
     'ctl'.startsWith(command) && isCommand(first) && !(second === '--' && isCommand(third));
   const head = words.splice(0, first.startsWith('-') || isEtcdctlCommand ? 1 : 2);

@@ -16,7 +16,10 @@ import { etcdTsVersion } from '../version.ts';
 import type { Command, Kubernetes, Terminal } from './command.ts';
 import { withArgumentSeparator } from './passed-arguments.ts';
 
-/** Only the command that runs is loaded, because clients cannot write while `promote` starts. */
+/**
+ * Only the command that runs is loaded. That shortens the start of `promote`, during which clients
+ * cannot write.
+ */
 const loaders: Readonly<Record<string, () => Promise<Command>>> = {
   status: async () => (await import('./commands/status.ts')).status,
   diff: async () => (await import('./commands/diff.ts')).diff,

@@ -33,8 +33,8 @@ export function forwardPort(
 }
 
 /**
- * Does the same through `kubectl port-forward`, which can listen only on a TCP port. kubectl is
- * started at the first connection, and again after it has lost its pod.
+ * Like `forwardPort`, but through `kubectl port-forward`, which can listen only on a TCP port.
+ * kubectl is started at the first connection, and again after it has lost its pod.
  */
 export function forwardByKubectl(
   kubectl: Kubectl,

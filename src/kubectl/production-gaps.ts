@@ -19,7 +19,7 @@ type Schedule = {
   readonly isStreaming: boolean;
 };
 
-/** `field` says where it is set, or where to look. */
+/** `what` names the item, and `field` says where it is set, or where to look. */
 type Check = readonly [isLacking: boolean | undefined, what: string, field: string];
 
 /** `schedules` is undefined if they cannot be read. Backups are then not checked. */
@@ -53,7 +53,8 @@ function settingChecks(cluster: EtcdCluster): readonly Check[] {
     [!willRequireAuth(cluster), 'users', 'spec.auth.enabled'],
     [
       !hasAutoCompaction(cluster),
-      // Until its promotion, a replica compacts when its source does.
+      // A replica (a live copy of another cluster) repeats that cluster's compactions. It needs its
+      // own only once it is promoted.
       isReplica(cluster) ? 'compaction after a promotion' : 'compaction',
       'spec.maintenance.compaction, unless a client compacts; with users, only root may',
     ],
@@ -98,7 +99,7 @@ function backupChecks(
       'spec.template.verify of an EtcdBackupSchedule',
     ],
     [
-      // A standby is rebuilt from its source.
+      // A replica needs no backup to be rebuilt, because it can copy its source cluster again.
       spec.bootstrap?.restore === undefined && !isReplica(cluster),
       'a way to rebuild the site',
       'spec.bootstrap.restore, or a rebuild starts empty',

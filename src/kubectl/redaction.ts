@@ -17,12 +17,18 @@ const mark = '[redacted]';
  */
 const SEARCHED_LENGTH_MIN = 4;
 
-/** What the operator and Kubernetes write themselves. */
+/**
+ * Annotations and variables that the operator and Kubernetes write themselves, and that hold no
+ * secrets.
+ */
 const ownAnnotation =
   /^(etcd-ts\.dev|(pv|volume|volume\.beta|batch|deployment)\.kubernetes\.io)\/|\/default-container$/;
 const ownVariable =
   /^(ETCDCTL_(ENDPOINTS|CACERT|CERT|KEY|USER)|ETCDTS_\w+_(FAILOVER|DELAY|TIME|TIMEOUT)|ETCDTS_USER_AGENT|ETCD_TS_BACKUP_SITE|TMPDIR)$/;
-/** Flags of the server with a number, a duration or a word of a fixed list. */
+/**
+ * Matches a flag of the server whose value cannot be a secret: a number, a duration or a word of a
+ * fixed list.
+ */
 const plainOption =
   /^--?([\w-]+(=(true|false|[\d.]+[a-z]{0,2}))?|(log-level|log-format|metrics|auto-compaction-mode)=\w+)$/;
 
@@ -34,8 +40,9 @@ const forms = [
 ];
 
 /**
- * Removes secrets in two rounds. `strip` empties the fields in which people put secrets. `scrub`
- * then removes those texts, and the values of Secrets, wherever a message or a log repeats them.
+ * Removes secrets from a support report, in two rounds. `strip` empties the fields in which people
+ * put secrets. `scrub` then removes those texts, and the values of Secrets, wherever a message or a
+ * log repeats them.
  */
 export class Redaction {
   /** The Secrets that the stripped objects refer to. */
@@ -75,7 +82,10 @@ export class Redaction {
     }) as T;
   }
 
-  /** `owner` is the `name` beside the field: that of its container or variable. */
+  /**
+   * `owner` is the `name` in the same object as the field, that is, the name of its container or
+   * environment variable.
+   */
   #field(key: string, value: unknown, owner: string): unknown {
     const hide = (text: string): string => this.#hide(text);
     if (/secret(Key)?(Ref|Name)?$/i.test(key) && key !== 'connectionSecret') {

@@ -1,4 +1,7 @@
-/** The operator's remedies as the plugin prints them. */
+/**
+ * Formats remedies for the plugin's output. A remedy is a command that the operator suggests in the
+ * status, for a problem that it cannot fix itself.
+ */
 
 import {
   acceptLossAnnotation,
@@ -48,7 +51,8 @@ const explained: readonly string[] = ['Available', 'AuthReady'];
 
 export function findingLines({ what, next }: Finding): readonly string[] {
   const commands = next?.split('\n') ?? [];
-  // The steps of a takeover are a script with its own comments, which needs its heading.
+  // If `next` begins with a comment, it is a script, such as the steps of taking over another
+  // StatefulSet. The problem is then printed first, as its heading.
   const hasHeading = next === undefined || next.startsWith('#');
   const lines = hasHeading ? [what, ...commands] : [...commands, `Why: ${what}`];
   return lines.map((line, at) => `${at === 0 ? '-' : ' '} ${line}`);

@@ -86,7 +86,9 @@ export async function reportFiles(call: CommandContext, cluster: Cluster) {
   return { files, gaps };
 }
 
-/** An audit log on standard output names every key that was written, and who wrote it. */
+/**
+ * Drops the lines of the audit log, because they name every key that was written, and who wrote it.
+ */
 function withoutAudit(log: string): string {
   return log
     .split('\n')

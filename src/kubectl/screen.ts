@@ -1,4 +1,4 @@
-/** The overview as one screen of text. */
+/** Formats the output of `kubectl etcd status` (overview.ts) as one screen of text. */
 
 import { durationText } from '../base/page/format.ts';
 import type { HistoryRange } from '../base/reports/stream-report.ts';
@@ -151,7 +151,10 @@ function prefixLines({ prefixes, arePrefixesLive }: Overview): readonly string[]
   ];
 }
 
-/** The active operation, and then the queued ones. */
+/**
+ * The change of members that the operator is carrying out, such as a restart, and then the changes
+ * that wait for their turn.
+ */
 function operationLines(
   { operation, queuedOperations = [] }: Overview,
   nowMs: number,

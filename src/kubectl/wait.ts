@@ -10,7 +10,10 @@ import { type Cluster, clusterOf, kubectlCommand, type StoredObject } from './cl
 import { type CommandContext, printLine } from './command.ts';
 
 export const POLL_MS = 1_000;
-/** A stall must last this long, because the status may be older than the request. */
+/**
+ * The condition Stalled ends the wait only once it has lasted this long, because the status may be
+ * older than the request.
+ */
 const STALL_MS = 10_000;
 
 export const timeoutFlag: Flag = {
@@ -120,9 +123,10 @@ export function followCluster(
 }
 
 /**
- * Whether the cause of `Stalled` blocks the request. A failed update, a lost login or a replica
- * that does not follow keeps `Stalled` true while other work goes on. A repair (a restore or a
- * recovery) needs neither a quorum nor the member that an update has left down.
+ * Whether the cause of `Stalled` blocks the request. A failed update, a refused login of the
+ * operator, or a replica that no longer copies its source keeps `Stalled` true while other work
+ * goes on. A repair (a restore or a recovery) needs neither a quorum nor the member that an update
+ * has left down.
  */
 function holdsUp({ reason }: Condition, { status }: Cluster, isRepair: boolean): boolean {
   if (['RolledBack', 'BackupFailed', 'OperatorRefused'].includes(reason)) return false;

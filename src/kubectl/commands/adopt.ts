@@ -16,8 +16,8 @@ import type { Command, CommandContext } from '../command.ts';
 import { done, failed, followCluster, waitFlags } from '../wait.ts';
 
 /**
- * The plan is made by the operator and not by the plugin, because the operator must be able to
- * reach the members.
+ * Shows how the operator would take over the etcd of another StatefulSet. The plan is made by the
+ * operator and not by the plugin, because the operator must be able to reach the members.
  */
 export const adopt: Command = {
   name: 'adopt',
@@ -47,7 +47,10 @@ export const adopt: Command = {
   },
 };
 
-/** Finds the EtcdCluster, or creates one without `confirm`, which changes nothing. */
+/**
+ * Finds the EtcdCluster, or creates it. It is created without `spec.bootstrap.adopt.confirm`, so
+ * the operator only plans the takeover and changes nothing.
+ */
 async function planningCluster({
   api,
   namespace,

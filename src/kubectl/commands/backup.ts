@@ -20,8 +20,9 @@ export const scheduleFlag: Flag = {
 };
 
 /**
- * For each scheme: its field in a destination, the field there that holds the name, and the fields
- * that flags can set.
+ * For each URL scheme of `--to`: the field of an EtcdBackup's `destination` (such as `s3`), the
+ * field within it that takes the URL's name (such as `bucket`), and the other fields that flags can
+ * set, with their help texts.
  */
 const kinds: Readonly<Record<string, readonly [string, string, Record<string, string>]>> = {
   pvc: ['pvc', 'claimName', {}],
@@ -105,7 +106,7 @@ older backup.`,
   },
 };
 
-/** `20261228-040506`, in UTC. */
+/** The present time in UTC, in the form `20261228-040506`. */
 export function nameTimestamp({ clock }: CommandContext): string {
   return isoSeconds(clock.wallMs()).replace(/[-:Z]/g, '').replace('T', '-');
 }

@@ -17,8 +17,11 @@ import { chooseSchedule, scheduleFlag } from './backup.ts';
 const DEADLINE_SECONDS = 300;
 
 /**
- * A Job writes the decision, because the destination may be a volume, or may need the pods'
- * identity.
+ * Marks a history in the backups as not to be restored. A history is one unbroken sequence of a
+ * cluster's revisions; a restore begins a new one.
+ *
+ * A Job writes the mark, because the backups may be on a volume, or in a bucket that needs the
+ * pods' identity.
  */
 export const giveUp: Command = {
   name: 'give-up',
@@ -51,7 +54,10 @@ It deletes nothing, and --undo takes it back. A new cluster that waits for the d
   },
 };
 
-/** Prefers a schedule's settings, because the credentials of a restore may be read-only. */
+/**
+ * Finds where the backups are, and the credentials for them. Prefers a schedule's settings, because
+ * the credentials of a restore may be read-only.
+ */
 async function placeOf(call: CommandContext, cluster: Cluster): Promise<GiveUpPlace> {
   const schedules = await listForCluster(call, cluster, resources.etcdBackupSchedule);
   const { place, pod } = cluster.spec.bootstrap?.restore ?? {};

@@ -31,7 +31,8 @@ export const wake: Command = {
     const cluster = await findCluster(call);
     await requestChange(call, cluster, { spec: { hibernate: null } });
     await followCluster(call, cluster, (now) => {
-      // Members that could not start with a changed spec were rolled back.
+      // The cluster may be awake and stalled: if members could not start with a changed spec, the
+      // operator has rolled them back.
       const stall = stalledCondition(now);
       const but = stall ? `, but it is stalled (${stall.reason}): ${stall.message}` : '';
       return isFullyAvailable(now) && done(`${now.name} is awake: ${now.status.ready} ready${but}`);

@@ -1,3 +1,10 @@
+/**
+ * `kubectl etcd promote` turns a replica, the live copy of a source cluster, into an ordinary
+ * cluster that takes writes. The command writes a request into `spec.replica.promote`, and follows
+ * the status. The follower is the process that replays the source's changes on the replica (not a
+ * raft follower).
+ */
+
 import { messageOf } from '../../base/text/error-text.ts';
 import {
   type PromotionStatus,
@@ -74,7 +81,8 @@ After a refusal the request is withdrawn, and without --force also after a timeo
     const cluster = await findCluster(call);
     const { name, metadata, spec } = cluster;
     requireNoReseed(call, cluster);
-    // No next steps are printed, because another site may have been promoted since.
+    // No next steps are printed, because the clients may since have moved on to yet another
+    // cluster.
     if (replicaStatusOf(cluster)?.role === 'Promoted')
       return printLine(
         call,
@@ -138,8 +146,8 @@ function requireFollower({ name, status }: Cluster): void {
 }
 
 /**
- * Without a terminal, `--force` itself counts as consent, because a script must not fail while a
- * site is down.
+ * Without a terminal, `--force` itself counts as consent, because a script must not fail while the
+ * source is lost.
  */
 function confirmLoss(
   call: CommandContext,
@@ -164,8 +172,8 @@ async function ask(call: CommandContext, cluster: Cluster, request: Request): Pr
     const stored = await api.get<StoredObject>(resources.etcdCluster, cluster.metadata);
     return stored?.metadata?.uid === cluster.metadata.uid ? clusterOf(stored) : undefined;
   };
-  // Ctrl-C withdraws a planned request. If it stayed, it could promote later, when the clients are
-  // back at the source.
+  // Ctrl-C withdraws a request that is not forced. If it stayed, it could promote later, when the
+  // clients are back at the source.
   const stop = request.force ? undefined : stopAsked?.().then(() => failed('interrupted'));
   let isRefused = false;
   const look = async (): Promise<Progress> => {

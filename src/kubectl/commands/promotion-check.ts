@@ -1,7 +1,10 @@
 /**
- * `promote --check`. It runs in the follower's pod, which has the credentials of both sides and can
- * reach the source. The check is not a request in the spec or the record, because an older release
- * would mistake that request for a promotion.
+ * `promote --check` compares a replica with the cluster that it copies, its source. It runs in the
+ * pod of the follower, the process that replays the source's changes, because that pod has the
+ * credentials of both clusters and can reach the source.
+ *
+ * The check is not requested through the spec or the replica's state, because an older release
+ * would mistake such a request for one to promote the replica.
  */
 import type { V1Pod } from '@kubernetes/client-node';
 import { messageOf } from '../../base/text/error-text.ts';

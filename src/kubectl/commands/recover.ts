@@ -69,8 +69,8 @@ async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<vo
       `Any ${lostWrites(loss)} ${fate}; ` +
       (newer ? `${newer.name} has some of them.` : 'there may have been none.'),
   );
-  // The code identifies the data that was just shown. The operator ignores it if the survivor has
-  // changed.
+  // The code identifies the data that was just shown. The operator ignores it if the surviving
+  // member or its data has changed.
   const code = confirmation + (newer ? olderCopySuffix : '');
   await requestChange(call, cluster, { annotations: { [recoverAnnotation]: code } });
   const command = kubectlCommand(call, 'etcd recover', name, '--acknowledge');
@@ -98,8 +98,9 @@ async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<vo
 }
 
 /**
- * Prints the copies. If a backup is newer than the survivor, returns it with `--from-older-copy`,
- * and throws without.
+ * Prints the copies of the data that exist: the surviving member's, and backups. If a backup is
+ * newer than that member, this throws, unless `--from-older-copy` is given. In that case it returns
+ * the newer backup.
  */
 function chooseCopy(call: CommandContext, cluster: Cluster, loss: QuorumLossStatus) {
   const { copies = [] } = loss;

@@ -13,9 +13,11 @@ import { type Command, type CommandContext, printLine } from '../command.ts';
 import { done, followCluster, inProgress, waitFlags } from '../wait.ts';
 
 /**
- * The right to `exec` in a member's pod is the proof of authority, so neither a field nor an
- * annotation can request a reset. The Secret is written first. An interrupted command therefore
- * never sets a password that is stored nowhere, and it can be repeated.
+ * Resets root's password by running `etcd-ts db reset-root` in a member's pod. The right to `exec`
+ * there is the proof of authority, which is why no field or annotation can request a reset.
+ *
+ * The Secret is written first. An interrupted command therefore never sets a password that is
+ * stored nowhere, and it can be repeated.
  */
 export const resetRoot: Command = {
   name: 'reset-root',

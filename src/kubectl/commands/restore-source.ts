@@ -1,4 +1,10 @@
-/** Turns the flags of `restore` and `rewind` into a source, and says what that source holds. */
+/**
+ * Turns the flags of `restore` and `rewind` into a source (a backup, or a revision or time in a
+ * schedule's continuous backup), and describes that source to the user.
+ *
+ * A destination is the folder or bucket that holds the backups. A history is one unbroken sequence
+ * of a cluster's revisions; a restore begins a new one.
+ */
 
 import { describeHistory, type HistorySummary } from '../../base/reports/history-summary.ts';
 import type { HistoryRange } from '../../base/reports/stream-report.ts';
@@ -47,13 +53,13 @@ export const sourceFlags: readonly Flag[] = [
 type Found = {
   /** The fields of `spec.restore` that say where the data is. */
   readonly source: object;
-  /** The settings of the backup or the schedule that has stored it. */
+  /** The settings of the EtcdBackup or EtcdBackupSchedule that has stored the data. */
   readonly run: BackupRun;
   /** The name of one backup at that destination. */
   readonly name?: string | undefined;
   /** The cluster, revision and time that will be restored. */
   readonly text: string;
-  /** A sentence for each history that goes further. */
+  /** A sentence for each history that has later data than the source. */
   readonly notes: readonly string[];
   readonly isEncrypted: boolean;
 };
@@ -128,7 +134,8 @@ function fromBackup(
     throw new Error(`EtcdBackup ${name} is ${status?.phase ?? 'Pending'}, not Completed`);
   const [saved] = snapshotOf(backup);
   const what = `cluster ${saved.clusterID}, revision ${saved.revision} of ${saved.time}`;
-  // Without a schedule at that destination, no flag reaches its histories.
+  // `--latest` and `--history` read only the destination of a schedule. So the notes suggest these
+  // flags only for a destination that a schedule uses.
   const destinations = found.schedules.map((schedule) => schedule.run.destination);
   const isReachable = (destination: BackupDestination) =>
     destinations.some((one) => destinationKey(one) === destinationKey(destination));
@@ -242,8 +249,8 @@ function covers(range: HistoryRange, { toTime = '', toRevision = 0 }: Point): bo
 }
 
 /**
- * Describes the range around the point, because only the stored changes say which revision belongs
- * to which time.
+ * Describes the range of times around a revision, or of revisions around a time. The exact value is
+ * not known here, because only the stored changes say which revision belongs to which time.
  */
 function boundsOf(range: HistoryRange, { toTime }: Point): string {
   return toTime === undefined

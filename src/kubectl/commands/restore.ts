@@ -43,7 +43,7 @@ further. A trial restore runs before any member stops, and the old volumes are k
         : 'The old volumes are kept';
     const loss = `${name} will stop and go back to ${text}, without any later write. ${old}.`;
     confirm(call, name, [loss, ...notes].join(' '));
-    // No field of an earlier restore may stay.
+    // A merge patch would keep the fields of an earlier restore, so this patch removes them.
     await requestChange(call, cluster, {
       spec: { restore: replacingPatch(stored.spec?.['restore'], written) },
     });
@@ -74,8 +74,8 @@ async function judge(
   if (clusterID !== replaces) {
     const { revision, warning } = restored?.clusterID === clusterID ? restored : {};
     const point = revision === undefined ? '' : ` to revision ${revision}`;
-    // Wait for the first member's last restart, which removes the settings that it needed to read
-    // the backup.
+    // Wait until the operator has restarted the first member once more, to remove the settings with
+    // which it read the backup.
     const isSettled = !now.status.members.some(({ templateHash }) =>
       hasRestoreSettings(templateHash),
     );
@@ -88,8 +88,8 @@ async function judge(
   if (now.stored.spec?.['restore'] === undefined) return failed('the request was withdrawn');
   const stall = stalledCondition(now);
   if (stall?.reason !== 'Restoring' || restoring !== undefined) return false;
-  // Withdraw the request. If it stayed, a later trial could pass and stop the cluster without
-  // warning.
+  // Withdraw the request. The operator first tries a restore in temporary space. If the request
+  // stayed, a later try could pass, and stop the cluster without warning.
   await requestChange(call, now, { spec: { restore: null } });
   return failed(`${stall.message}\nThe request is withdrawn.`);
 }

@@ -1,7 +1,8 @@
 /**
- * Reads one prefix from a cluster's backups. A Job holds the credentials and the restored data, but
- * only sleeps. The export runs in its pod through `exec`, so that no value ends up in a log or a
- * Kubernetes object.
+ * Reads one prefix from a cluster's backups, for `kubectl etcd rewind`. A Job provides a pod with
+ * the credentials and room for the restored data, but its container only sleeps. `etcd-ts backup
+ * export` runs in that pod through `exec`, so that no value ends up in a log or a Kubernetes
+ * object.
  */
 
 import type { V1Job, V1Pod } from '@kubernetes/client-node';
@@ -37,7 +38,10 @@ import { type ChosenSource, chooseSource } from './restore-source.ts';
  */
 const DEADLINE_AHEAD_SECONDS = 120;
 const EXTEND_EVERY_MS = 20_000;
-/** If kubelet kills the pod, `exec` fails a little before the pod's status shows the cause. */
+/**
+ * After `exec` has failed, the pod is polled this many times more. If kubelet kills the pod, `exec`
+ * fails a little before the pod's status shows the cause.
+ */
 const LOOKS_AFTER_FAILURE = 3;
 
 /** Resolves to a private copy of the export, once the Job is deleted. */
@@ -50,7 +54,8 @@ export async function exportFromBackups(
   const say = (line: string): void => output.complaint(printable(line));
   const prefix = flags.text('prefix');
   if (execStream === undefined) throw new Error('kubectl is needed: set PATH or KUBECTL_PATH');
-  // Kubernetes would replace bytes that are not UTF-8, and the export would get another prefix.
+  // Kubernetes would replace bytes that are not UTF-8 in the command's arguments, and so export
+  // another prefix.
   if (!prefix.isWellFormed()) throw new Error('from backups, --prefix must be UTF-8 text');
   const source = await chooseSource(call, cluster);
   // Without a name, the export would take the newest data.
@@ -91,7 +96,8 @@ function exportCommand(
 }
 
 /**
- * The pod is built like a backup's pod, because only such a pod can always reach the destination.
+ * The pod is built like a backup's pod, because only such a pod is sure to reach the bucket or
+ * volume of the backups.
  */
 export function exportJob(
   cluster: EtcdCluster,

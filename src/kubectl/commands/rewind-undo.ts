@@ -1,4 +1,7 @@
-/** The name and the encryption keys of a rewind's undo file. */
+/**
+ * A rewind gives the keys under a prefix their earlier values again. It first saves the present
+ * keys in an undo file. This file chooses that file's name and encryption keys.
+ */
 import { readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import {
@@ -86,7 +89,7 @@ async function undoKey(
     await api.create(resources.secret, secret).then(
       () => output.complaint(`Created Secret ${name}, whose key encrypts the undo files`),
       (error: unknown) => {
-        // Another rewind has made it meanwhile.
+        // Another `kubectl etcd rewind` has created the Secret meanwhile.
         if (!hasStatus(error, 409)) throw error;
       },
     );

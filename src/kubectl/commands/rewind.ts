@@ -34,7 +34,7 @@ const points = ['to-revision', 'to-time', 'backup', 'latest', 'file'];
  * not from the running cluster.
  */
 const selectors = ['schedule', 'cluster-id', 'history'];
-/** These mean the same as in `etcd-ts backup rewind`. */
+/** These flags mean the same as in `etcd-ts backup rewind`. */
 const sharedFlags = [
   'prefix',
   neighboursFlag.name,

@@ -96,7 +96,10 @@ async function watch(
   }
 }
 
-/** Leaves out the figures that every write changes. */
+/**
+ * The parts of the status whose change makes `--watch` print again. Revisions and sizes are left
+ * out, because every write changes them.
+ */
 function newsOf({ status }: Cluster): string {
   const { phase, operation, queuedOperations, takeover, warnings, conditions, members } = status;
   return JSON.stringify([

@@ -1,6 +1,8 @@
 /**
  * Asks the API server whether it would admit the objects that the operator would write for a
  * manifest (forecast.ts). All requests are dry runs, so nothing is stored.
+ *
+ * `kubectl etcd diff` finds those objects by simulating the operator, which is called a forecast.
  */
 
 import type { KubernetesObject, V1SelfSubjectAccessReview } from '@kubernetes/client-node';
@@ -125,8 +127,8 @@ export class Admission {
     try {
       await write;
     } catch (error) {
-      // 409 is fine, because the name is checked only after admission has passed. 404 is a claim
-      // that exists only in the forecast.
+      // 409 (already exists) is fine, because the name is checked only after admission has passed.
+      // 404 is fine too: it is about a PVC that exists only in the forecast.
       if (hasStatus(error, 409) || hasStatus(error, 404)) return undefined;
       if (!isRefusal(error)) throw error;
       if (await this.#isAllowed(verb, plural)) return messageOf(error);

@@ -1,6 +1,9 @@
 /**
- * The certificates of a forecast. They are real certificates, because reconcile parses them, but
- * they exist only in memory.
+ * Issues the certificates of a simulated cluster. They are real certificates, because reconcile
+ * parses them, but they exist only in memory.
+ *
+ * `kubectl etcd diff` predicts what a manifest would do by running the operator's reconcile on a
+ * simulated cluster; that prediction is the forecast (forecast.ts).
  */
 
 import type { KubernetesObject } from '@kubernetes/client-node';

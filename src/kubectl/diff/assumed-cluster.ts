@@ -1,6 +1,9 @@
 /**
- * A copy of a cluster in memory, in which every action takes effect at once. It decides nothing. It
- * only gives reconcile the observation that would come next.
+ * A simulated copy of a cluster, in which every action of the operator takes effect at once. The
+ * copy decides nothing. It only gives reconcile the observation that would come next.
+ *
+ * `kubectl etcd diff` predicts what a manifest would do by running the operator's reconcile on a
+ * simulated cluster; that prediction is the forecast (forecast.ts).
  */
 
 import { optionConflict, optionError } from '../../operator/api/cluster/etcd-options.ts';
@@ -58,7 +61,8 @@ export class AssumedCluster {
     for (const { name, state, phase } of cluster.status?.members ?? []) {
       const workload = observed.workloads.find(({ memberName }) => memberName === name);
       const pod = observed.pods.find(({ memberName }) => memberName === name);
-      // The status is written before a restart, so it may still call that member healthy.
+      // The operator writes the status before it restarts a member, so the status may still call a
+      // restarting member healthy.
       const isRestarting =
         workload && (pod?.isBeingDeleted !== false || awaitsRestart(pod, workload));
       const willBeReady =
@@ -76,7 +80,7 @@ export class AssumedCluster {
         : pod,
     );
     const replica = this.replica.observed(members, nowMs);
-    // The Jobs that read unused volumes are assumed to find no blocker.
+    // The operator runs Jobs that inspect unused volumes. Assume that they find each volume empty.
     const { volumes } = this.#observed;
     const volumeReadings = new Map(volumes.map(({ id }) => [id, { kind: 'empty' } as const]));
     const assumed = { ...replica, pods, volumeReadings, views: members.views() };
@@ -131,14 +135,18 @@ export class AssumedCluster {
       }
       case 'change-access':
         return this.#switchAuthentication(action.change.do === 'enable');
-      // Other actions need nothing here: pods need no help, no leader dies, takeovers are not
-      // forecast, and AssumedReplica handles the follower.
+      // Other actions need nothing here. In the simulation no pod needs repair and no leader dies,
+      // and taking over another StatefulSet is not simulated. AssumedReplica has already handled
+      // the actions of a replica cluster.
       default:
         return;
     }
   }
 
-  /** The users are as declared from the start, so this is the only change of access. */
+  /**
+   * Turns authentication on or off. Users and roles are assumed to be as declared from the start,
+   * so no other change of them is simulated.
+   */
   #switchAuthentication(isEnabled: boolean): void {
     const { access } = this.#observed;
     if (access?.found) this.#set({ access: { ...access, found: { ...access.found, isEnabled } } });
@@ -188,8 +196,8 @@ export class AssumedCluster {
   }
 
   /**
-   * Checks new options only for the plugin's own release, because the plugin has no flag table of
-   * any other.
+   * Returns why a member would refuse its new `etcdOptions`. They are checked only if the member
+   * runs the plugin's own release, because the plugin knows the flags of no other.
    */
   #optionProblem({ image, etcdOptions }: MemberPlan): string | undefined {
     const proven = lastGoodOf(this.cluster)?.etcdOptions;

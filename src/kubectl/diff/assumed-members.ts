@@ -1,5 +1,8 @@
 /**
- * etcd's side of a forecast: the member list and the members' reports, starting from the status.
+ * Simulates etcd's member list and the members' answers, starting from the EtcdCluster's status.
+ *
+ * `kubectl etcd diff` predicts what a manifest would do by running the operator's reconcile on a
+ * simulated cluster; that prediction is the forecast (forecast.ts).
  */
 
 import { revisionBump } from '../../base/revision-bump.ts';
@@ -86,8 +89,8 @@ export class AssumedMembers {
       this.#list.clear();
       this.#add(name, peerUrl, false);
     }
-    // The initial members list each other, and so do the members on volumes that a new EtcdCluster
-    // adopts.
+    // The members of a new cluster list each other from the start. So do members that start on
+    // existing volumes, which a new EtcdCluster has adopted.
     const founders = this.#list.size === 0 ? bootstrap.initialCluster : [];
     for (const founder of founders) this.#add(founder.name, founder.peerUrl, false);
   }
@@ -111,14 +114,14 @@ export class AssumedMembers {
       case 'move-leader':
         this.#leader = action.toName;
         return;
-      // The stores are assumed to need no maintenance, and AssumedReplica handles the replica's
-      // role.
+      // The stores are assumed to need no compaction or defragmentation. AssumedReplica handles the
+      // calls that promote a replica cluster.
       default:
         return;
     }
   }
 
-  /** Every member that runs has caught up. */
+  /** What the members would answer to the operator. Every member that runs has caught up. */
   views(): readonly MemberView[] {
     const { hasQuorum } = this;
     if (!this.running.has(this.#leader ?? ''))
@@ -148,8 +151,9 @@ export class AssumedMembers {
   }
 
   /**
-   * The end of the survivor's log must be the real one, because the code that confirms a recovery
-   * is derived from it.
+   * The term and index of a member's last log entry. For the survivor of a lost quorum they must be
+   * the real values, because the code with which a person confirms the recovery is derived from
+   * them.
    */
   #logEnd(name: string) {
     const loss = this.#status?.recovery?.quorumLoss;

@@ -1,4 +1,9 @@
-/** The pods of a forecast. Each runs at once, if any node fits its rules. */
+/**
+ * Simulates the members' pods. Each pod runs at once, if any node fits its scheduling rules.
+ *
+ * `kubectl etcd diff` predicts what a manifest would do by running the operator's reconcile on a
+ * simulated cluster; that prediction is the forecast (forecast.ts).
+ */
 
 import type { ObservedNode } from '../../operator/core/observed/placement.ts';
 import type { ObservedPod, ObservedWorkload } from '../../operator/core/observed.ts';
@@ -17,7 +22,8 @@ export function nextPod(
   added: Tolerations,
 ): ObservedPod {
   const { memberName, templateHash, tls, restoreHash, template } = workload;
-  // During a rollback the pod has other rules than the manifest.
+  // Take the scheduling rules from the StatefulSet's template, because during a rollback they
+  // differ from the manifest's.
   const { cluster } = input;
   const { metadata, spec } = (template ?? cluster.spec).podTemplate;
   const tolerations = [...(spec.tolerations ?? []), ...added];

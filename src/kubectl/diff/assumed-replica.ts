@@ -1,7 +1,11 @@
 /**
- * Simulates a replica cluster for a forecast (forecast.ts): its role, and its follower, which is
- * the process that replays the source cluster's changes. The simulation starts from the
- * EtcdCluster's status. The source is assumed to answer and to have the same data.
+ * Simulates a replica, that is, a cluster that is a live copy of a source cluster. The simulation
+ * covers its role (primary, replica or promoted), and its follower, which is the process that
+ * replays the source's changes. It starts from the EtcdCluster's status. The source is assumed to
+ * answer and to have the same data.
+ *
+ * `kubectl etcd diff` predicts what a manifest would do by running the operator's reconcile on a
+ * simulated cluster; that prediction is the forecast (forecast.ts).
  */
 
 import { replicaStatusOf } from '../../operator/api/cluster/replica.ts';
@@ -52,7 +56,10 @@ export class AssumedReplica {
     return this.#followerHash !== undefined;
   }
 
-  /** Assumes that the follower runs as the stored manifest in `input` requests. */
+  /**
+   * Assumes that the follower already runs with the settings of the old manifest, which is in
+   * `input`.
+   */
   assumeFollower(input: PlanInput): void {
     const plan = followerPlan(input);
     this.#followerHash = plan && contentHash(plan);
@@ -92,8 +99,8 @@ export class AssumedReplica {
 }
 
 /**
- * A request with a reason is no promotion: the operator also writes requests that it has already
- * refused.
+ * Whether the action asks for a promotion that is not forced. A request with a `reason` does not
+ * count: the operator also writes requests that it has already refused.
  */
 export function isPlannedPromotion(action: Action): boolean {
   if (action.kind !== 'request-promotion') return false;

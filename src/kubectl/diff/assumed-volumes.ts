@@ -1,6 +1,6 @@
 /**
- * The effect of the operator's writes on claims, assuming that the storage does everything that it
- * is asked to.
+ * Simulates the effect of the operator's writes on PVCs, for `kubectl etcd diff`. The storage is
+ * assumed to do everything that it is asked to.
  */
 
 import { bytesOf } from '../../base/text/quantity.ts';

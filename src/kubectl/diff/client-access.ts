@@ -1,6 +1,7 @@
 /**
- * The changes that may cut off a client in a way that members cannot predict. Members do not know a
- * client's labels, its route, or the name that it dialed.
+ * For `kubectl etcd diff`: finds the changes of a manifest that may cut clients off, but for which
+ * nobody can tell which clients. For example, a member does not know the labels of a client's pod,
+ * its route, or the name that it dialed.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -24,7 +25,10 @@ export function accessChanges(before: EtcdCluster, after: EtcdCluster): readonly
   ].filter((change) => change !== false);
 }
 
-/** Whether the manifest leaves a cluster that started empty to the default policy. */
+/**
+ * Whether the operator's default NetworkPolicy applies under this manifest, provided that the
+ * cluster started without data.
+ */
 function isClosed(cluster: EtcdCluster): boolean {
   return cluster.spec.networkPolicy === undefined && !needsNoPolicy(cluster);
 }
@@ -44,7 +48,8 @@ function exposure(cluster: EtcdCluster) {
 }
 
 /**
- * A user's own Secret decides the names in its certificate, so the Secret's name stands for them.
+ * Returns what decides the names in the members' certificate for clients. If the user supplies that
+ * certificate in a Secret, its names are not known here, so the Secret's name stands for them.
  */
 function namesOf({ spec: { tls } }: EtcdCluster): readonly string[] {
   if (tls?.client === undefined) return [];

@@ -1,4 +1,7 @@
-/** Compares one object of a manifest with the stored one, and forecasts a changed EtcdCluster. */
+/**
+ * Compares one object of a manifest with the stored one, for `kubectl etcd diff`. For a changed
+ * EtcdCluster it adds a forecast: what the operator would do, found by simulation (forecast.ts).
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../base/text/error-text.ts';
@@ -27,7 +30,10 @@ import { lastApplied, specsAfterAppliers } from './removals.ts';
 type Consequences = Partial<Forecast> & {
   /** The clients that would be cut off. */
   readonly clients?: readonly ClientAtRisk[];
-  /** The changes whose effect on clients is not checked, and all connected clients. */
+  /**
+   * `by` names the changes whose effect on clients cannot be checked, such as a new NetworkPolicy.
+   * `clients` then lists all connected clients.
+   */
   readonly possiblyAffected?: {
     readonly by: readonly string[];
     readonly clients: readonly ConnectedClient[];
@@ -48,7 +54,7 @@ export type Difference = Consequences & {
   readonly name: string;
   /** `unknown` is for a kind that the operator has nothing to do with. */
   readonly change: 'create' | 'update' | 'none' | 'unknown';
-  /** Paths only, because values may be secret. */
+  /** The paths of the changed fields. Their values are left out, because they may be secret. */
   readonly fields: readonly string[];
   readonly removals?: readonly Removal[];
 };

@@ -1,4 +1,9 @@
-/** Collects what the actions of a forecast mean for members, writes and data. */
+/**
+ * Collects what the operator's simulated actions mean for members, writes and data.
+ *
+ * `kubectl etcd diff` predicts what a manifest would do by running the operator's reconcile on a
+ * simulated cluster; that prediction is the forecast (forecast.ts).
+ */
 
 import { replicaStatusOf } from '../../operator/api/cluster/replica.ts';
 import { describeSource, seedOf } from '../../operator/api/cluster/restore.ts';
@@ -12,7 +17,7 @@ export type MemberEffect = {
   /** A member that moves is replaced by its successor, which joins first. */
   readonly action: 'restart' | 'move' | 'join' | 'leave' | 'stop' | 'start';
   readonly successor?: string;
-  /** In the words of the operator's event. */
+  /** Why the member restarts, in the words of the operator's Kubernetes event. */
   readonly message?: string | undefined;
 };
 
@@ -29,7 +34,10 @@ export class Effects {
   /** Whether there is no quorum at some moment. */
   hasOutage = false;
 
-  /** Call this before the action is executed. `batch` contains the action's event. */
+  /**
+   * Call this before the action is executed. `batch` has the actions that are executed together
+   * with it, among them the Kubernetes event that describes it.
+   */
   note(world: AssumedCluster, action: Action, batch: readonly Action[]): void {
     this.#noteRestore(world);
     if ('volumeName' in action) return this.#noteVolume(world, action);
@@ -50,8 +58,8 @@ export class Effects {
   }
 
   /**
-   * The old data counts as lost once its members stop, even if the API server then refuses the next
-   * pod.
+   * In a restore, the old data counts as lost once its members stop, even if the API server then
+   * refuses the next pod.
    */
   #noteRestore({ cluster }: AssumedCluster): void {
     const restore = activeRestore(cluster);
@@ -107,7 +115,8 @@ export class Effects {
 
   #noteVolume({ input }: AssumedCluster, action: Extract<Action, { volumeName: string }>): void {
     const volume = input.observed.volumes.find(({ id }) => id === action.volumeId);
-    // Not an effect of the manifest: a retained volume expires whatever the manifest says.
+    // A volume that was kept after its member left is deleted when its time is up, whatever the
+    // manifest says. That is no effect of the manifest.
     if (volume?.isRetained && action.kind === 'delete-volume') return;
     if (action.kind === 'own-volume' && !action.isOwned) return;
     const effect = volumeEffects[action.kind];

@@ -1,6 +1,7 @@
 /**
- * Says what a manifest would do, by running the operator's own reconcile on a copy of the cluster
- * until reconcile has nothing left to do. So there is no second set of rules to keep in step.
+ * Says what a manifest would do, by running the operator's own reconcile on a simulated copy of the
+ * cluster until reconcile has nothing left to do. So there is no second set of rules to keep in
+ * step. The result is called a forecast, and one run of reconcile a pass.
  */
 
 import { conditionIn } from '../../operator/api/conditions.ts';
@@ -22,7 +23,8 @@ export type Forecast = {
   readonly members: readonly MemberEffect[];
   /**
    * What happens to writes. After a `pause` they resume by themselves. `start` is for a cluster
-   * that accepts none now. `refused` is for a replica that did not accept them before either.
+   * that accepts none now, but will. `refused` is for a replica (a read-only copy of another
+   * cluster) that did not accept them before either.
    */
   readonly writes: 'continue' | 'pause' | 'stop' | 'start' | 'refused';
   readonly volumes: readonly VolumeEffect[];
@@ -36,18 +38,21 @@ export type Forecast = {
 export type DryRun = (cluster: EtcdCluster, action: Action) => Promise<Refusal | undefined>;
 
 /**
- * The limit for a plan that never settles. A test checks that the longest plan fits: enabling TLS
- * for nine members in memory.
+ * The limit for a forecast that never settles. A test checks that the longest real change fits:
+ * enabling TLS for nine members that keep their data in memory.
  */
 const PASSES_MAX = 2_000;
 /**
- * A step may change only the status, so one pass without an action does not mean that the plan has
- * ended.
+ * The forecast ends only after this many passes without an action. One is not enough, because a
+ * pass may change only the status, and the next one act on that.
  */
 const IDLE_PASSES_MIN = 3;
 /** The clock's step doubles with each pass that only waits, so this many passes span weeks. */
 const IDLE_PASSES_MAX = 20;
-/** A refused pod leads to a rollback after a while. This many passes span two minutes. */
+/**
+ * If the cluster is stalled, the forecast waits for this many passes, which span two minutes. That
+ * is time for the rollback that follows a refused pod.
+ */
 const REFUSED_PASSES_MIN = 7;
 
 /**

@@ -1,4 +1,9 @@
-/** Reads what the operator would observe of a cluster, with the rights of the plugin's user. */
+/**
+ * Reads what the operator would observe of a cluster, with the rights of the plugin's user.
+ *
+ * `kubectl etcd diff` predicts what a manifest would do by running the operator's reconcile on a
+ * simulated cluster; that prediction is the forecast (forecast.ts).
+ */
 
 import type { KubernetesObject, V1PersistentVolumeClaim, V1Secret } from '@kubernetes/client-node';
 import { readEtcdBackup } from '../../operator/api/backup/etcd-backup.ts';
@@ -31,7 +36,8 @@ import type { StoredObject } from '../cluster.ts';
 import type { CommandContext } from '../command.ts';
 
 /**
- * The Secrets and schedules among `applied` count as stored, because they come with the cluster.
+ * `applied` has the objects of the manifest. Its Secrets and EtcdBackupSchedules count as if they
+ * were stored already, because they would be applied together with the cluster.
  */
 export async function observe(
   { api, clock }: CommandContext,
@@ -95,8 +101,8 @@ export async function withSecrets(
   found: Omit<Observed, 'views' | 'streams' | 'failovers'>,
 ): Promise<Observed> {
   const read = await readTlsObjects(reader, cluster, cluster.status?.tlsStages !== undefined);
-  // With only the default TLS, the user needs no right to read Secrets, because the forecast issues
-  // its own certificates.
+  // If the cluster has only the TLS that the operator sets up by default, the user needs no right
+  // to read Secrets, because the forecast issues its own certificates.
   const isDefault =
     isPeerUnspecified(cluster) &&
     cluster.spec.tls?.client === undefined &&
@@ -116,7 +122,10 @@ export async function withSecrets(
   return { ...found, objects, tls, access, views: [], streams: [] };
 }
 
-/** The users that the stored and the applied EtcdUsers declare. Listing them may be forbidden. */
+/**
+ * The names of the users that the stored EtcdUsers and those of the manifest declare. If the stored
+ * ones may not be listed, they are left out.
+ */
 export async function declaredUsersOf(
   { api }: CommandContext,
   { metadata: { namespace, name } }: EtcdCluster,

@@ -1,5 +1,7 @@
 /**
- * Notes on edits of `spec.replica` that have no effect, or less effect than they seem to ask for.
+ * The notes that `kubectl etcd diff` prints for edits of `spec.replica` that have no effect, or
+ * less effect than they seem to ask for. For example, new endpoints do not make a replica copy
+ * another cluster.
  */
 
 import { isDeepStrictEqual } from 'node:util';
