@@ -12,7 +12,7 @@ const { Script } = process.getBuiltinModule('node:vm');
 const { crc32 } = process.getBuiltinModule('node:zlib');
 
 /**
- * The first runs each add the functions that they compiled to the cache. One run is not enough,
+ * This many runs each add the functions that they compiled to the cache. One run is not enough,
  * because it may only have printed the help.
  */
 export const savingRuns = 3;
@@ -26,9 +26,9 @@ export type CachedProgram = {
 };
 
 /**
- * `url` names a CommonJS file in ASCII. V8 checks only that a source has the length that the cache
- * expects, so `cachePath` must change whenever the content does. The last byte of the cache counts
- * the runs that have added to it.
+ * Loads the program at `url`, which must be a CommonJS file in ASCII. V8 checks only that a source
+ * has the length that the cache expects, so `cachePath` must change whenever the source does. The
+ * last byte of the cache counts the runs that have added to it.
  */
 export function loadProgram(url: string, cachePath: string | undefined): CachedProgram {
   const filename = fileURLToPath(url);

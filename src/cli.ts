@@ -25,9 +25,9 @@ arguments; with flags alone it is the server.
 
 /**
  * The compile cache speeds up restarts. It lives beside the packages, because other users could
- * plant code in the shared temporary directory. If it is not writable, nothing is added to it;
- * the image brings its own. It is flushed as soon as a program is loaded, because a killed process
- * writes nothing.
+ * plant code in the shared temporary directory. If that folder is not writable, nothing is added;
+ * the container image comes with a filled cache. It is flushed as soon as a program is loaded,
+ * because a killed process writes nothing.
  */
 enableCompileCache(join(import.meta.dirname, '../node_modules/.cache/etcd-ts'));
 

@@ -13,8 +13,9 @@ const namesakes: Readonly<Record<string, string>> = {
 const ownFlags: readonly string[] = ['--help', '-h', '--version'];
 
 /**
- * `calledAs` is the name that the program was started by. Manifests and compose files for etcd name
- * the program as the first argument, with or without its folder, or give nothing but its flags.
+ * `calledAs` is the name that the program was started by. Manifests and compose files that were
+ * written for etcd pass either `etcd` or `/usr/local/bin/etcd` as the first argument, or only
+ * flags. Each of these starts the server.
  */
 export function chooseCommand(
   calledAs: string | undefined,

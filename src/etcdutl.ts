@@ -1,4 +1,7 @@
-/** `etcd-ts etcdutl`, also run under that name: etcdutl's arguments and output on `etcd-ts db`. */
+/**
+ * `etcd-ts etcdutl`, also run as `etcdutl`. It accepts etcdutl's arguments, and runs the matching
+ * commands of `etcd-ts db`.
+ */
 import { systemClock } from './base/clock.ts';
 import { messageWithCauses } from './base/text/error-text.ts';
 import { type AnyCommand, type CommandLine, readCommandLine } from './command-line/command-line.ts';

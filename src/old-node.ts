@@ -9,7 +9,7 @@ export function oldNodeMessage(): string | undefined {
   const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
   if (major < leastNode[0] || (major === leastNode[0] && minor < leastNode[1]))
     return `etcd-ts: needs Node.js ${leastNode.join('.')} or newer, not ${process.version}`;
-  // The first releases of Node.js 23 are older than 22.13 and lack node:sqlite. A build or a flag
+  // The first releases of Node.js 23 came out before 22.13, and lack node:sqlite. A build or a flag
   // can also leave it out.
   if (process.getBuiltinModule('node:module').isBuiltin('node:sqlite')) return undefined;
   const advice = 'use Node.js 22.13, 24 or newer, with SQLite enabled';

@@ -1,6 +1,6 @@
 /**
- * Stops the program when an invariant is broken. Never use it for outside input: continuing after a
- * broken invariant could lose data, so only the supervisor catches the error.
+ * Throws when an invariant is broken. Never use it for outside input, and do not catch the error to
+ * go on: continuing after a broken invariant could lose data.
  */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new InvariantError(message);

@@ -8,14 +8,17 @@ export interface Cursor {
   /** Owned by the cursor and valid until `next`. */
   readonly key: Uint8Array;
   readonly valueBytes: number;
-  /** The number of bytes by which an earlier, measuring pass has overestimated this entry. */
+  /**
+   * If the entries were measured beforehand: by how many bytes that measurement overestimated this
+   * entry.
+   */
   readonly spareBytes?: number;
   /** Copies the value's bytes from `start` up to `end` into `target` at `at`. */
   copyValue(target: Uint8Array, at: number, start: number, end: number): void;
   /**
-   * Passes the following entries to `take` without copying them, until it returns false. That costs
-   * half as much as `next`. It may stop early, and always stops before the key `before`. The cursor
-   * then has no current entry until `next` is called.
+   * Passes the following entries to `take` without copying them, until `take` returns false. That
+   * costs half as much as `next`. `skim` may stop early for its own reasons, and always stops
+   * before the key `before`. The cursor then has no current entry until `next` is called.
    */
   skim?(take: TakeEntry, before?: Uint8Array): void;
   /** Like `skim`, but copies the entries into `batch` until that is full. */
@@ -56,7 +59,10 @@ export function visitEntries(cursor: Cursor, visit: TakeEntry): boolean {
   return true;
 }
 
-/** Collects entries, each value after its key. A cursor that only measures skips `data`. */
+/**
+ * A buffer into which a cursor copies several entries, each value after its key. A cursor that only
+ * measures calls `reserve`, but does not write to `data`.
+ */
 export interface Batch {
   readonly data: Buffer;
   /** Returns where in `data` the entry goes, or −1 if it does not fit. */

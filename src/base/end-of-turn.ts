@@ -1,10 +1,14 @@
 /**
- * True while deferred work runs. An event-loop turn reads all ready sockets and then runs deferred
- * work; anything deferred at that point would have to wait for the next round of socket reads.
+ * A turn is one iteration of the event loop: it reads all ready sockets, and then runs the work
+ * that was deferred with `setImmediate`. This is true while work of `atEndOfTurn` runs. Anything
+ * that is deferred at that point has to wait for the next turn's socket reads.
  */
 let isEnding = false;
 
-/** Runs the work after this turn's socket reads, or after the next turn's if those are done. */
+/**
+ * Runs the work after this turn's socket reads. If this turn has already finished its reads, the
+ * work runs after those of the next turn.
+ */
 export function atEndOfTurn(work: () => void): void {
   setImmediate(end, work);
 }

@@ -18,8 +18,8 @@ const restMsMin = 1;
 
 /**
  * Throttles background work. After each step it rests in proportion to the step's duration,
- * including disk waits, since those delay the log too. When no client is writing, it only yields to
- * the event loop.
+ * including disk waits, since those delay the write-ahead log too. When no client is writing, it
+ * only yields to the event loop.
  */
 export class Pace {
   readonly #parts: PaceParts;
@@ -40,9 +40,9 @@ export class Pace {
   }
 
   /**
-   * Runs a pause that the caller wants for its own reasons. The pause does not count as work. Time
-   * already spent resting is deducted from `ms`, each rest only once, and `sleep` gets the
-   * remainder.
+   * Runs a pause of `ms` that the caller wants for its own reasons. The pause does not count as
+   * work. Time that `rest` has already slept counts towards the pause, but only once, and `sleep`
+   * is called with what remains.
    */
   async pause(ms: number, sleep: (ms: number) => Promise<void>): Promise<void> {
     const { clock } = this.#parts;

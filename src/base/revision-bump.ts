@@ -5,7 +5,9 @@
  */
 export const revisionBump = 1_000_000_000;
 
-/** Lua prints a number with 14 digits, so its clients would round a revision from here on. */
+/**
+ * Lua prints numbers with at most 14 digits, so clients in Lua would round a revision from here on.
+ */
 export const exactRevisionLimit = 10 ** 14;
 
 /**
@@ -22,7 +24,9 @@ const epochMs = Date.UTC(2026, 0, 1);
  */
 export const timedRevisionMax = 0.9 * exactRevisionLimit;
 
-/** The revision of a cluster that has been written to at that rate since the epoch. */
+/**
+ * The revision of a cluster that has been written to at the rate `revisionsPerMs` since `epochMs`.
+ */
 export function revisionAt(wallMs: number): number {
   return Math.max(0, Math.floor(wallMs - epochMs)) * revisionsPerMs;
 }

@@ -57,7 +57,8 @@ function start(clock: TimerClock, stepMs: number): Timer {
   const tasks = new Set<Task>();
   const stop = clock.every(stepMs, () => {
     const nowMs = clock.monotonicMs();
-    // A task that is added meanwhile waits for the next step.
+    // The set is copied, so that a task that is added during this loop waits for the timer's next
+    // tick.
     for (const task of Array.from(tasks)) {
       const isDue = task.everyMs === stepMs || task.dueMs - nowMs < stepMs / 2;
       if (!isDue || !tasks.has(task)) continue;

@@ -5,9 +5,10 @@ const FIRST_SLOTS = 32;
  * constantly under that load. This table uses linear probing; ids are sequential, so live ones
  * rarely collide.
  *
- * It uses Robin Hood hashing: a lookup stops at the first item closer to its home slot than the
- * wanted one would be, and a removal shifts only displaced items. A peer that picks ids to make
- * thousands collide costs microseconds per request.
+ * It uses Robin Hood hashing: an item's home slot is the one that its id selects, and a lookup
+ * stops at the first item that is closer to its home slot than the wanted one would be. A removal
+ * shifts only the items that are not in their home slots. Even if a peer picks ids so that
+ * thousands collide, a request costs only microseconds.
  */
 export class SlotTable<T extends { readonly id: number }> {
   #slots: (T | undefined)[] = emptySlots(FIRST_SLOTS);

@@ -1,9 +1,10 @@
 /**
  * URLs of unix sockets as etcd writes them:
  *
- *   unix:///run/etcd.sock       unixs:///run/etcd.sock (TLS)
- *   unix://localhost:2379       a file of that name in the working directory
- *   unix:etcd.sock              the same for clients
+ *     unix:///run/etcd.sock     an absolute path
+ *     unixs:///run/etcd.sock    an absolute path, with TLS
+ *     unix://localhost:2379     a file of that name in the working directory
+ *     unix:etcd.sock            a relative path, in the form that clients use
  */
 export type SocketUrl = {
   readonly isSecured: boolean;

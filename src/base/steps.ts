@@ -1,4 +1,7 @@
-/** Long work as a generator that yields where it may pause. No store iterator may span a yield. */
+/**
+ * Long work as a generator that yields where it may pause. The work between two pauses is called a
+ * slice. No iterator over the store may stay open across a yield.
+ */
 export type Steps<T> = Generator<undefined, T, undefined>;
 
 /** The keys and bytes that the current slice may still visit. */

@@ -1,25 +1,29 @@
 /** The rules by which members, the operator and backups compare the answers of HashKV. */
 
-/** Two hashes can be compared only if both revisions are the same. */
+/**
+ * Two hashes can be compared only if they have the same `hashRevision` and the same
+ * `compactRevision`.
+ */
 export type StoreHash = {
   readonly hash: number;
   readonly hashRevision: number;
   readonly compactRevision: number;
   /**
-   * The store came from a snapshot, and no comparison has found all voters equal since. Undefined
-   * if the member cannot tell, as Go etcd and releases before 0.10 cannot.
+   * Whether the store is a copy: it came from another member's snapshot, and no comparison has
+   * found all voters equal since. Undefined if the member cannot tell, as Go etcd and releases
+   * before 0.10 cannot.
    */
   readonly isCopy?: boolean | undefined;
 };
 
-/** Reads `isCopy` from the answer of the call Origin, which Go etcd lacks. */
+/** Reads `isCopy` from the answer of `Data.Origin`, a call that only etcd-ts has. */
 export function isCopyIn(origin: { readonly storeKind: string } | undefined): boolean | undefined {
   return origin?.storeKind ? origin.storeKind !== 'original' : undefined;
 }
 
 /**
- * The time allowed for each GiB of a store, rounded up. With small keys on a network disk, each key
- * can cost a read.
+ * The time allowed for hashing each GiB of a store, rounded up. It is long because, with small keys
+ * on a network disk, each key can cost a read.
  */
 const hashMsPerGib = 10 * 60_000;
 
@@ -54,8 +58,8 @@ export type Tally<T> = {
   /** The largest group of comparable hashes. Empty unless the group has at least two. */
   readonly compared: readonly T[];
   /**
-   * The largest group of equal hashes, if it includes all voters, or more than half of them without
-   * counting copies. Otherwise empty.
+   * The largest group of equal hashes, if it is a majority: it includes all voters, or more than
+   * half of them without counting copies (see `isCopy`). Otherwise empty.
    */
   readonly majority: readonly T[];
   /** The hashes that differ from the majority. Without a majority, any of them may be wrong. */
@@ -65,8 +69,8 @@ export type Tally<T> = {
 /**
  * A store that was copied from a snapshot has the damage of its source, so the two must not outvote
  * a member that is right. Copies therefore do not count towards a majority, and neither does a
- * member that cannot tell whether it is a copy. If no member can tell, all count, as they do in
- * those members' own release.
+ * member that cannot tell whether it is a copy. If no member can tell, as in a cluster of Go etcd,
+ * all count.
  */
 export function tally<T extends StoreHash>(hashes: readonly T[], voterCount: number): Tally<T> {
   const largest = (all: readonly T[], areAlike: (a: T, b: T) => boolean): readonly T[] =>

@@ -28,7 +28,7 @@ export class CallError extends Error {
     this.hint = hint;
   }
 
-  /** The server gave no verdict, as opposed to refusing the call. */
+  /** True if no answer came, as opposed to the server refusing the call. */
   get isUnanswered(): boolean {
     return [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED].includes(this.code);
   }
@@ -42,7 +42,10 @@ export class CallError extends Error {
 /** The client has refused a message for its size, which it knew from the first bytes. */
 export class MessageTooLarge extends CallError {}
 
-/** These errors are missing from the error table of etcd's client library. */
+/**
+ * These errors are missing from the error table of etcd's client library, so etcdctl prints them
+ * with their gRPC status.
+ */
 const unlisted: ReadonlySet<string> = new Set([
   etcdMessage('InvalidClientAPIVersion'),
   etcdMessage('WatchCanceled'),

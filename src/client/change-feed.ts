@@ -1,3 +1,12 @@
+/**
+ * A change feed is a watch of all keys that survives the failure of members, and delivers each
+ * revision whole and in order. `backup stream` and replicas read it.
+ *
+ * A series is the unbroken sequence of revisions that one feed delivers. It ends if the cluster has
+ * compacted the next revision, or has another history, that is, other changes under the same
+ * revisions, as after a restore.
+ */
+
 import type { Clock } from '../base/clock.ts';
 import { Code } from '../proto/errors.ts';
 import { methods } from '../proto/generated/descriptors.ts';
@@ -18,7 +27,7 @@ export type ReceivedChange = HistoryChange & {
   readonly sinceMs?: number | undefined;
 };
 
-/** All changes of one revision; each revision follows the one before. */
+/** All changes of one revision. The feed delivers revisions without gaps. */
 export type Revision = {
   readonly revision: number;
   readonly changes: Changes;
@@ -33,7 +42,7 @@ export type FeedNews =
   | { readonly kind: 'complete'; readonly atMs: number };
 
 type Changes = readonly ReceivedChange[];
-/** A change gets its time once its revision is complete. */
+/** A change whose revision is still arriving. Its time is set once the revision is complete. */
 type Arriving = { -readonly [Field in keyof ReceivedChange]: ReceivedChange[Field] };
 
 export type Position = {
@@ -89,8 +98,9 @@ export type FeedOptions = {
 
 const callMsMin = 10_000;
 /**
- * A change is marked as late if the feed has been behind for this long, or for two intervals of
- * `askMs` if that is longer.
+ * A change is marked as late, which means that it may have been made long before it was received,
+ * if the feed has been behind for this long. Two intervals of `askMs` apply instead if that is
+ * longer.
  */
 const lateMsMin = 10_000;
 /**
@@ -267,8 +277,8 @@ export class ChangeFeed {
         dropsDeletions: await dropsDeletions(connection),
       };
       // The check for a compaction costs a round trip, so only the oldest response is checked,
-      // which covers the later ones. A continuing fragment needs no check, because the member read
-      // it together with the first fragment of its response.
+      // which covers the later ones. A fragment that continues a response needs no check, because
+      // the member read it together with the first fragment.
       const first = batch
         .filter((_, i) => !(batch[i - 1]?.fragment ?? isInside))
         .map(firstRevisionOf)
@@ -280,9 +290,10 @@ export class ChangeFeed {
   }
 
   /**
-   * Compares the last known revision with the member's version of it, and delivers the revision if
-   * the consumer has not stored it. The member's version may lack deletions, because a compaction
-   * at exactly that revision may have removed them.
+   * A new watch begins with the last known revision. This compares the member's version of that
+   * revision with the feed's, and delivers the revision if the consumer has not stored it. The
+   * member's version may lack deletions, because a compaction at exactly that revision may have
+   * removed them.
    */
   *#overlap(found: Changes, atMs: number): Iterable<FeedNews> {
     const { revision, changes, isStored } = this.#position;
@@ -388,8 +399,8 @@ class Progress {
   readonly #times: Times;
   #movedMs = 0;
   /**
-   * How many bytes the connection had received at the last response, and when the watch last showed
-   * progress.
+   * How many bytes the connection had received at the last watch response (`atResponse`), and at
+   * the last sign that the watch is alive (`atLife`).
    */
   #bytes = { atResponse: 0, atLife: 0 };
   #isAsking = false;
@@ -434,7 +445,10 @@ class Progress {
     return this.isWaiting ? 0 : nowMs - this.#movedMs;
   }
 
-  /** Cancels the watch if the member does not answer or has stalled. */
+  /**
+   * Asks for the cluster's revision, and for a progress notification. Cancels the watch if the
+   * member does not answer, or if the watch has stalled.
+   */
   async ask(): Promise<void> {
     if (this.#isAsking) return;
     this.#isAsking = true;
@@ -455,7 +469,10 @@ class Progress {
     }
   }
 
-  /** Returns the time up to which the feed is complete, once per query. */
+  /**
+   * If the watch has reached the revision that `ask` got, returns the time of that query: all
+   * changes up to then have arrived. Each query's time is returned only once.
+   */
   completeAt(revision: number): number | undefined {
     if (this.#asked === undefined || revision < this.#asked.revision) return undefined;
     const { atMs } = this.#asked;

@@ -48,8 +48,8 @@ export const keepAliveMsMin = 10_000;
  */
 export const windowBytes = 4 * 1024 * 1024;
 /**
- * A connection counts as busy if it receives this much between two checks, which is more than pings
- * and short answers make.
+ * A connection counts as busy if it receives this much between two checks. Pings and short answers
+ * alone amount to less.
  */
 export const busyBytesMin = 16 * 1024;
 const busyLookMs = 2_000;
@@ -58,9 +58,10 @@ const silenceLookMs = 250;
 const timerMsMax = 0x7fff_ffff;
 
 /**
- * Settings for a channel over a long distance, which gets a large flow control window. On a slow
- * link, pings and answers then wait behind a stream's data. So the channel treats any arriving
- * bytes as a sign that the server is alive, as gRPC-Go does and grpc-js does not.
+ * Settings for a channel that may cross a long distance, such as between regions. It gets a large
+ * flow control window. On a slow link, pings and answers then wait behind a stream's data. So the
+ * channel treats any arriving bytes as a sign that the server is alive, as gRPC-Go does and grpc-js
+ * does not.
  */
 export type LongLink = {
   readonly keepAliveMs: number;
@@ -167,7 +168,10 @@ export class Channel {
     this.#sockets.close();
   }
 
-  /** Pings go out only while a call is open, so only that time counts as silence. */
+  /**
+   * Starts to measure the server's silence, and drops a connection that is silent for too long.
+   * Pings go out only while a call is open, so only that time counts.
+   */
   #began<C extends ClientUnaryCall>(call: C): C {
     if (this.#link === undefined) return call;
     const { clock, keepAliveMs, keepAliveTimeoutMs } = this.#link;

@@ -219,7 +219,10 @@ export class Connection {
     for (const channel of this.#channels) channel.close();
   }
 
-  /** The old token stays in use until there is a new one, so a failed login changes nothing. */
+  /**
+   * Logs in; concurrent callers share one login. The old token stays in use until there is a new
+   * one, so a failed login changes nothing.
+   */
   async #sharedLogin(deadline: Deadline): Promise<void> {
     if (this.#login === undefined) return;
     this.#loggingIn ??= this.#authenticate(this.#login, deadline).finally(() => {
@@ -305,7 +308,8 @@ export class Connection {
     const isSafe = repeatable.has(path) || error.details === notSentMessage;
     const isRepeated =
       (isLearner && this.#channels.length > 1) || (isSafe && error.code === status.UNAVAILABLE);
-    // Calls that fail together must not each switch, or the second would switch back.
+    // Of several calls that fail together, only the first switches to another endpoint. The second
+    // would otherwise switch back.
     if (isRepeated && channel === this.#current) await this.leave();
     return isRepeated;
   }

@@ -41,7 +41,8 @@ export function memberEndpoints(
 }
 
 /**
- * Go dials this machine for `:2379`, takes brackets around any host, and a sign before the port.
+ * Normalizes an address as Go's dialer reads it: `:2379` means this machine, any host may be in
+ * brackets, and the port may have a plus sign.
  */
 function dialed(address: string): string {
   const [, inBrackets, bare, port] = /^(?:\[([^\]]*)\]|([^:[\]]*)):\+?(\d+)$/.exec(address) ?? [];

@@ -2,9 +2,9 @@ import type { WatchResponse } from '../proto/generated/etcdserverpb.ts';
 import { MessageTooLarge } from './call-error.ts';
 
 /**
- * The largest message that is accepted without fragments. Fragments are slow in Go etcd if they
- * have many small events. With etcd's 128 operations per transaction, only a deletion can exceed
- * this size with events so small that a fragment takes more than seconds.
+ * The largest watch response that is accepted without fragments. Go etcd is slow to build a
+ * fragment of many small events, so the limit is high enough that such responses rarely exceed it.
+ * With etcd's 128 operations per transaction, only a deletion of many keys does.
  */
 export const messageBytesMax = 32 * 1024 * 1024;
 /** A fragment's size with etcd's default request limit. */
@@ -19,9 +19,15 @@ const eventBytesMax = 64;
  * used only while responses are too large.
  */
 export class WatchMode {
-  /** Why fragments are asked for: a message was too large, or may have been. */
+  /**
+   * Why fragments are asked for; undefined if they are not. `size` means that a message was too
+   * large. `suspicion` means that a watch fell silent or broke in the middle of a large message.
+   */
   cause: 'size' | 'suspicion' | undefined;
-  /** Undefined once a fragment was too large, as it is with a high `--max-request-bytes`. */
+  /**
+   * The limit on a message's size. It is lifted (undefined) once even a fragment was too large,
+   * which happens with a high `--max-request-bytes`.
+   */
   bytesMax: number | undefined = messageBytesMax;
   #responseBytes = 0;
   /** Whether the last response with events would have been accepted without fragments. */

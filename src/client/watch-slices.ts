@@ -1,16 +1,24 @@
+/**
+ * Decodes a large watch response piece by piece, to limit memory. Each piece, a slice, has some of
+ * the events, and looks to the reader like a fragment from the server.
+ */
+
 import { collector } from '../base/system/collector.ts';
 import { methods } from '../proto/generated/descriptors.ts';
 import { decodeWatchResponse, type WatchResponse } from '../proto/generated/etcdserverpb.ts';
 import { Reader } from '../proto/wire.ts';
 
-/** Decoded events take several times their bytes, and up to ten times if they are deletions. */
+/**
+ * The encoded size of a slice. Decoded events take several times as much memory, and up to ten
+ * times if they are deletions.
+ */
 const sliceBytes = 64 * 1024;
 const eventsField = 11;
 /** V8 lets more than 100 MiB of dead buffers pile up before it collects them. */
 const collectionBytes = 8 * 1024 * 1024;
 /**
- * A collection waits this long for the next message to begin, because grpc-js drops a message's
- * chunks only then.
+ * After a large message, a garbage collection waits this long for the next message to begin,
+ * because grpc-js lets go of a message's chunks only then.
  */
 const settleMs = 10;
 let uncollectedBytes = 0;
@@ -18,7 +26,7 @@ let uncollectedBytes = 0;
 /** A response, or the fragments into which the client has cut it. */
 export type SlicedResponse = WatchResponse | Iterable<WatchResponse>;
 
-/** Watch, with large responses decoded only as far as they are read. */
+/** The Watch method, with a decoder that decodes large responses only as far as they are read. */
 export const slicedWatch = {
   ...methods.Watch.Watch,
   decodeResponse: (bytes: Uint8Array): SlicedResponse =>

@@ -82,7 +82,7 @@ export class Watcher {
       if (this.#stream !== stream) return;
       if (!this.#connection.isCuredByLogin(response.cancelReason))
         return this.#onResponse(response);
-      // A stream keeps the token that it was opened with.
+      // A stream keeps the token that it was opened with, so a new login needs a new stream.
       end(new CallError(status.UNAVAILABLE, response.cancelReason));
       stream.cancel();
     });

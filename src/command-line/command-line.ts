@@ -72,7 +72,8 @@ function findCommand<C extends CommandSyntax<C>>(root: C, argv: readonly string[
     const argument = rest[at] ?? '';
     if (argument === '--') break;
     if (/^-./.test(argument)) {
-      // A subcommand's flag may come before that command's name, and is not known yet.
+      // A subcommand's flag may come before the subcommand's name, where the flag is not known yet.
+      // It is then assumed to take a value, unless the next word is a command.
       const isBeforeCommand = nextCommand(path.at(-1) ?? root, rest[at + 1] ?? '') !== undefined;
       if (takesNextArgument(flagsOf(path), argument) ?? !isBeforeCommand) at += 1;
       continue;
@@ -96,7 +97,7 @@ function nextCommand<C extends CommandSyntax<C>>(
   return begun.length === 1 ? begun[0] : undefined;
 }
 
-/** Undefined for an unknown flag. */
+/** Whether the next argument is this flag's value. Undefined for an unknown flag. */
 function takesNextArgument(flags: readonly Flag[], argument: string): boolean | undefined {
   if (!/^(--[^=]+|-.)$/s.test(argument)) return false;
   const flag = [helpFlag, ...flags].find(

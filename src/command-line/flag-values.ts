@@ -128,7 +128,7 @@ function readValue({ type }: Flag, text: string): Read {
 
 /**
  * pflag reads a list as the first record of a CSV file, so items may be quoted and a line break
- * ends it. We also take white space, line breaks included, on both sides of a comma.
+ * ends it. This also accepts white space, line breaks included, on both sides of a comma.
  */
 function readList(text: string): Read {
   if (/^[\r\n]+$/.test(text)) return { error: 'EOF' };

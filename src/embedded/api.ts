@@ -1,7 +1,7 @@
 /// <reference lib="esnext.disposable" />
 /**
- * The public API of `import … from 'etcd-ts'`. This file is copied into the package as the
- * declarations of both builds, so it contains only types and imports nothing.
+ * The public API of `import … from 'etcd-ts'`. This file is copied into the package as the type
+ * declarations for both `import` and `require`, so it contains only types and imports nothing.
  */
 
 export interface MemberOptions {

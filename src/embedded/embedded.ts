@@ -1,4 +1,4 @@
-/** An etcd member inside a Node.js program. api.ts documents the API. */
+/** Runs an etcd member inside a Node.js program, on a worker thread. api.ts documents the API. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -83,7 +83,8 @@ async function startThread(options: CheckedOptions): Promise<Start> {
     await ended;
     clearTimeout(timer);
   };
-  // The copy is an array of the caller's realm, which strict comparisons in Jest need.
+  // Copy the list into an array of the caller's realm. Jest runs tests with their own globals, and
+  // its strict comparisons reject an array from another realm.
   const endpoints = [...started.endpoints] as RunningMember['endpoints'];
   const member = { endpoints, ended, stop, [Symbol.asyncDispose]: stop };
   return { kind: 'serves', member };

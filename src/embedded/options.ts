@@ -57,7 +57,10 @@ function pathOf(dataDir: unknown): string | undefined {
   throw wrongType('dataDir', 'a string or a file URL', dataDir);
 }
 
-/** As for `listen`, 0 is any free port, and digits from a variable count as a number. */
+/**
+ * As with Node's `listen`, 0 means any free port, and a string of digits, as from an environment
+ * variable, counts as a number.
+ */
 function portOf(port: unknown): number | undefined {
   if (port === undefined) return undefined;
   const text = typeof port === 'string' ? port : inspect(port);
@@ -82,7 +85,10 @@ function setFieldsOf(name: string, value: unknown): Record<string, unknown> {
   return Object.fromEntries(fields.filter(([, field]) => field !== undefined && field !== null));
 }
 
-/** Test runners give tests their own globals, so `instanceof` cannot tell. */
+/**
+ * Returns a name such as `URL` or `Object`. `instanceof` would fail under test runners, which give
+ * tests their own globals.
+ */
 function classOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }

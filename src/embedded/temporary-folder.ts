@@ -1,4 +1,7 @@
-/** Claims an embedded member's temporary folder and removes those left by killed programs. */
+/**
+ * Marks an embedded member's temporary folder as in use, by a locked file in it (the owner file).
+ * Also removes the folders that killed programs have left behind.
+ */
 import { lstat, opendir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Disk, DiskLock } from '../etcd/storage/file-system/disk.ts';

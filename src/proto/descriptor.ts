@@ -10,7 +10,7 @@ export type FieldDescriptor = {
   readonly repeated: boolean;
   /** Full name of the message or enum type. */
   readonly typeName?: string;
-  /** The property is a `bigint`, because the field is an identity. */
+  /** The property is a `bigint`, because the field is an ID that uses all 64 bits. */
   readonly big?: boolean;
   readonly oneof?: string;
 };

@@ -181,8 +181,9 @@ export function isEtcdError(error: unknown, ...names: readonly EtcdErrorName[]):
 }
 
 /**
- * Whether an error or text from another process contains one of the named messages. Note that the
- * message of MemberNotLearner is a prefix of that of LearnerNotReady, as Timeout's is of others.
+ * Whether an error or text from another process contains one of the named messages. Some messages
+ * contain others: MemberNotLearner also matches LearnerNotReady, and Timeout also matches the other
+ * timeouts.
  */
 export function mentions(error: unknown, ...names: readonly EtcdErrorName[]): boolean {
   const text = error instanceof Error ? error.message : error;
@@ -278,7 +279,10 @@ export const replicaMessage =
   'etcdserver: this cluster is a replica, which serves only serializable reads and watches: use ' +
   'its source, or promote it';
 
-/** The code is that of a learner's refusal, which clients do not retry. */
+/**
+ * A replica, the read-only copy of another cluster, refuses a call. The code is the one with which
+ * a learner refuses calls, so clients do not retry.
+ */
 export class ReplicaError extends StatusError {
   constructor() {
     super(Code.failedPrecondition, replicaMessage);
@@ -286,8 +290,8 @@ export class ReplicaError extends StatusError {
 }
 
 /**
- * This message appears among the errors of a member's Status. It leaves out the finding, because
- * that would name keys and any user may read the Status.
+ * This message appears among the errors of a member's Status. It does not say what is damaged,
+ * because that would name keys, and any user may read the Status.
  */
 export const damagedMessage = 'etcdserver: this member has found damage in its store';
 
@@ -296,7 +300,11 @@ export function outageMessage(outage: string): string {
   return `etcdserver: this member cannot serve, because ${outage}`;
 }
 
-/** `--drain-when-unhealthy` has refused a call before it had any effect, or has ended a stream. */
+/**
+ * With `--drain-when-unhealthy`, a member that cannot serve sends its clients to other members,
+ * which is called draining. It refuses a call with this error before the call has any effect, or
+ * ends a stream with it.
+ */
 export class OutageError extends StatusError {
   readonly outage: string;
   readonly call: 'refused' | 'ended';
@@ -313,7 +321,10 @@ export function isRefusal(error: unknown): boolean {
   return error instanceof OutageError && error.call === 'refused';
 }
 
-/** With Unavailable, this tells etcd's Go client that it may repeat a call, even a write. */
+/**
+ * If an error has the code Unavailable and this message, etcd's Go client takes the call for
+ * unsent, and repeats it even if it is a write.
+ */
 export const notSentMessage = 'there is no connection available';
 
 const noRoomWords = {

@@ -114,7 +114,7 @@ export class VarintReader {
     for (;;) {
       byte = bytes[this.at++] as number;
       assert(byte !== undefined && shift < 64, 'a stored varint is cut short');
-      // Multiplication, since shifts are 32 bit.
+      // Larger values are multiplied, because JavaScript's shifts work on only 32 bits.
       value += shift < 28 ? (byte & 0x7f) << shift : (byte & 0x7f) * 2 ** shift;
       if (byte < 0x80) return value;
       shift += 7;

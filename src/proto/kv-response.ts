@@ -129,7 +129,7 @@ export function responseParts(message: Encoded): ResponseParts {
   return isShort ? { body: bytesOf(message) } : { body: emptyBytes, rest: message.chunks() };
 }
 
-/** All puts of a transaction have the same response. */
+/** The last response is cached, because all puts of a transaction have the same one. */
 let lastPut = new SplicedMessage(0);
 let lastPutRevision = 0;
 

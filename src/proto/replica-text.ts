@@ -1,4 +1,8 @@
-/** A replica's record in words, for the status commands and the member's page. */
+/**
+ * Describes the state of a replica, for the status commands and the member's web page. A replica is
+ * a cluster that is kept as a live copy of another cluster, its source. The follower is the process
+ * that replays the source's changes on the replica (not a raft follower).
+ */
 import type { ReplicaRecord, Stop } from './generated/replicapb.ts';
 import { formatId } from './ids.ts';
 

@@ -17,8 +17,8 @@ const SCRATCH_BYTES = 64 * 1024;
 /** A scratch buffer that grew beyond this size is released after use. */
 const SCRATCH_BYTES_KEPT = 4 * 1024 * 1024;
 /**
- * Short messages share a slab, because allocating costs more than encoding them. Slabs are small,
- * since one long-lived message keeps its whole slab alive.
+ * Short messages are cut from a shared buffer of this size, because allocating costs more than
+ * encoding them. The buffer is small, since one long-lived message keeps all of it alive.
  */
 const SHARED_BYTES = 16 * 1024;
 const SHARED_MESSAGE_BYTES_MAX = 1024;
@@ -288,12 +288,18 @@ export class Reader {
 export class Writer {
   #bytes = new Uint8Array(SCRATCH_BYTES);
   #pos = SCRATCH_BYTES;
-  /** Views of the end of `#bytes` by length, so that a short message needs no new one. */
+  /**
+   * Cached views of the end of `#bytes`, indexed by their length, so that finishing a short message
+   * creates no view.
+   */
   readonly #ends: Uint8Array[] = [];
   #shared = new ArrayBuffer(0);
   #sharedUsed = SHARED_BYTES;
 
-  /** How many bytes are written; the length of a nested message is a difference of two of these. */
+  /**
+   * The number of bytes written so far. The length of a nested message is the difference between
+   * the sizes after and before writing it.
+   */
   size(): number {
     return this.#bytes.length - this.#pos;
   }

@@ -28,7 +28,10 @@ export class FreeBuffers {
     if (this.#free.length < this.#countMax) this.#free.push(buffer);
   }
 
-  /** Drops `spare` buffers, by default those unused since the last call, but leaves `kept`. */
+  /**
+   * Drops `spare` free buffers, but leaves at least `kept`. By default, it drops as many as have
+   * stayed unused since the last call.
+   */
   trim(kept: number, spare = this.#spare): void {
     this.#free.splice(0, Math.max(0, Math.min(spare, this.#free.length - kept)));
     this.#spare = this.#free.length;

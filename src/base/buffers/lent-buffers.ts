@@ -9,7 +9,9 @@ import { memoryShare } from '../system/memory-share.ts';
 import { FreeBuffers } from './free-buffers.ts';
 
 export const lentBufferBytes = 128 * 1024;
-/** The pool keeps at most as much as V8 would let dead buffers accumulate. */
+/**
+ * The limit of the pool. Without a pool, V8 would let about as many bytes of dead buffers pile up.
+ */
 const freeBytesMax = 64 * 1024 * 1024;
 
 /**

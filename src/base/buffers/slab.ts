@@ -18,7 +18,9 @@ export class Slab {
     return this.#used;
   }
 
-  /** Like `take`, without the cost of a view. */
+  /**
+   * Marks the bytes up to `end` as used, as `take` does, but without the cost of creating a view.
+   */
   keep(end: number): void {
     this.#used = end;
   }

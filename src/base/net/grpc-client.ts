@@ -199,8 +199,8 @@ class HostResolver implements experimental.Resolver {
   readonly #listener: experimental.ResolverListener;
   readonly #hop: FirstHop;
   /**
-   * Set during a lookup and the pause after it. For an IP address it stays set, so that the address
-   * is given to the channel only once.
+   * Set during a lookup and the pause after it. If the host is an IP address, the field stays set,
+   * so that the address is given to the channel only once.
    */
   #running: AbortController | undefined;
   #isWanted = false;
@@ -221,7 +221,10 @@ class HostResolver implements experimental.Resolver {
     void this.#run(this.#running.signal);
   }
 
-  /** An idle channel calls this too, and may resolve again later. */
+  /**
+   * grpc-js also calls this when the channel goes idle, and may call `updateResolution` again
+   * later.
+   */
   destroy(): void {
     this.#running?.abort();
     this.#running = undefined;

@@ -23,7 +23,8 @@ export async function httpGet(
   const lookup = nameLookup.forSockets();
   const send = new URL(url).protocol === 'https:' ? nodeHttps().request : request;
   const sent = send(url, { signal, agent: false, lookup, ...options }).end();
-  // An error after the head also ends the body, and is thrown there.
+  // An error that comes after the response's headers also ends its body, and is thrown where the
+  // body is read.
   sent.on('error', () => {});
   const [response] = (await once(sent, 'response')) as [IncomingMessage];
   const chunks: Buffer[] = [];

@@ -130,7 +130,8 @@ export class NameLookup {
         const found = await this.#ask(host, both).catch(noted);
         if (found.length > 0) return found;
       }
-      // The C library would ask a silent name server too, and hold a thread meanwhile.
+      // Skip the C library after a timeout. It would ask the same silent name server, and hold a
+      // thread meanwhile.
       if (source === 'others' && !failure.message.endsWith(reasons.ETIMEOUT)) {
         return await this.#askCLibrary(host);
       }
@@ -192,7 +193,10 @@ function causeOf(error: unknown): keyof typeof reasons {
 }
 
 type Settings = {
-  /** `others` are the sources that only the C library knows, such as mDNS. It is asked last. */
+  /**
+   * Where names are looked up, in order. `others` are the sources that only the C library knows,
+   * such as mDNS. They come last.
+   */
   readonly sources: readonly ('files' | 'dns' | 'others')[];
   /** Each line is an address and its names. */
   readonly hosts: readonly (readonly string[])[];
@@ -233,7 +237,7 @@ function readSettings({ readSettings: read, isLinux }: NameSystem): Settings {
   };
 }
 
-/** The names to ask for, in order: resolv.conf(5), `search` and `ndots`. */
+/** The names to ask for, in order, by the rules of resolv.conf(5) for `search` and `ndots`. */
 function fullNames(host: string, { search, ndots }: Settings): readonly string[] {
   if (host.endsWith('.')) return [host];
   const longer = search.map((domain) => `${host}.${domain}`);

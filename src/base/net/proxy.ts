@@ -4,7 +4,7 @@ import { unescape as unescapeText } from 'node:querystring';
 import { request } from '../system/node-http.ts';
 
 export type Proxy = {
-  /** Without the colon. */
+  /** Such as `http`, without the colon. */
   readonly scheme: string;
   readonly host: string;
   readonly port: number;
@@ -48,12 +48,15 @@ export function isLoopback(to: HostPort): boolean {
   return to.host === 'localhost' || ['127.0.0.0/8', '::1'].some((one) => covers(one, to));
 }
 
-/** For the error of a connection that has failed on its way through a proxy. */
+/** Advice to add to the error of a connection that has failed on its way through a proxy. */
 export function proxyAdvice(proxy: Proxy, to: HostPort): string {
   return `to reach ${to.host} without the proxy ${hostPortText(proxy)}, add it to NO_PROXY`;
 }
 
-/** An entry is `*`, a network, an address or a domain; the last two may have a port. */
+/**
+ * Whether an entry of `NO_PROXY` covers the host. An entry is `*`, a network, an address or a
+ * domain; the last two may have a port.
+ */
 function covers(entry: string, to: HostPort): boolean {
   if (entry === '*') return true;
   const [, bracketed, plain, port] = /^(?:\[(.*)\]|([^:]*)):(\d*)$/.exec(entry) ?? [];

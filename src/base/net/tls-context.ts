@@ -26,7 +26,7 @@ export type TlsContextOptions = {
   readonly authorities?: Uint8Array | undefined;
   /** The path of further authorities. They are used only together with the system's authorities. */
   readonly furtherCaFile?: string | undefined;
-  /** OpenSSL's names. */
+  /** The allowed cipher suites, by OpenSSL's names. */
   readonly cipherSuites?: readonly string[];
   readonly minVersion?: SecureVersion;
   readonly maxVersion?: SecureVersion;
@@ -41,7 +41,8 @@ export type ExpectedServer = {
   /** A further check of a trusted certificate. Returns the reason for a refusal. */
   readonly problemOf?: (certificate: Certificate) => string | undefined;
   /**
-   * If set, the common name is used when a certificate has no DNS name. It is called in that case.
+   * If this is set, a certificate without a DNS name may match the host by its common name. The
+   * function is called whenever that happens.
    */
   readonly onCommonName?: () => void;
 };
@@ -82,9 +83,10 @@ type Purpose = { readonly usage: 'client' | 'server'; readonly host?: string };
 const accepted = new WeakMap<TLSSocket, { chain: readonly Buffer[]; usage: Purpose['usage'] }>();
 
 /**
- * One side of TLS connections. The server, its peers, ctl, the operator and discovery all use this
- * class. OpenSSL runs the handshake, in which the other side proves that it has the key of its
- * certificate. OpenSSL's verdict on that certificate is ignored, and `verify.ts` decides instead.
+ * The TLS settings of one end of a connection, client or server. The etcd server, its peers, ctl,
+ * the operator and discovery all use this class. OpenSSL runs the handshake, in which the other end
+ * proves that it has the key of its certificate. OpenSSL's verdict on that certificate is ignored,
+ * and `verify.ts` decides instead, by Go's rules.
  */
 export class TlsContext {
   /** For `tls.createServer`, which makes its own context. */
@@ -104,7 +106,8 @@ export class TlsContext {
     }
     this.options = {
       ...((certificate ?? key) && readPair(given)),
-      // OpenSSL names these to clients, and completes our own chain from them.
+      // OpenSSL does not verify with these CAs. It lists their names to clients, and completes our
+      // own chain from them.
       ca: trusted?.map(({ raw }) => pemText('CERTIFICATE', raw)) ?? [],
       minVersion: needsTls13 ? 'TLSv1.3' : (given.minVersion ?? 'TLSv1.2'),
       maxVersion: given.maxVersion ?? 'TLSv1.3',
@@ -160,7 +163,10 @@ export class TlsContext {
     });
   }
 
-  /** Whether these CAs trust a connection that was accepted with earlier CAs. Expiry is ignored. */
+  /**
+   * Whether this context's CAs trust a connection that was accepted before the CAs were reloaded.
+   * Expiry is ignored.
+   */
   stillTrusts(socket: TLSSocket): boolean {
     const { chain = [], usage } = accepted.get(socket) ?? {};
     const [own, ...others] = chain.map((raw) => parseCertificate(raw));
@@ -230,7 +236,8 @@ function readPair(given: TlsContextOptions) {
   if (block === undefined) throw new Error('tls: failed to find any PEM data in key input');
   const leaf = parseCertificate(own);
   refuse(keyProblem(leaf));
-  // In this case OpenSSL's own rule cannot be switched off, and every handshake would fail.
+  // Go would accept this certificate. But with TLS 1.2 OpenSSL insists on the key usage, and every
+  // handshake would fail.
   if (isServer && maxVersion === 'TLSv1.2' && leaf.key.kind !== 'rsa' && !leaf.maySignHandshakes) {
     refuse('tls: the key usage lacks digitalSignature: add it, or allow TLS 1.3');
   }
@@ -244,7 +251,7 @@ function readPair(given: TlsContextOptions) {
   };
 }
 
-/** As in Go, the block's label does not decide its format. */
+/** Tries each format in turn. As in Go, the label of the PEM block does not decide the format. */
 function readKey(key: Buffer): KeyObject {
   for (const type of ['pkcs8', 'pkcs1', 'sec1'] as const) {
     try {

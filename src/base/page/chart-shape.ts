@@ -8,8 +8,8 @@ export function minutesShown({ length }: readonly number[], stepMs: number): num
 }
 
 /**
- * Places the newest value at the right edge. A history shorter than `steps` leaves the left side
- * empty.
+ * Places the newest value at the right edge. If there are fewer values than `steps`, the left side
+ * stays empty.
  */
 export function chartPoints(
   values: readonly number[],

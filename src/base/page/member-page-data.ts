@@ -22,7 +22,7 @@ export type MemberPageData = {
   readonly term: number;
   readonly revision: number;
   readonly compactRevision: number;
-  /** Absent if damage keeps the member from counting them. */
+  /** Absent if the store is so damaged that the member cannot count its keys. */
   readonly keys?: number | undefined;
   readonly leases: number;
   readonly watchers: number;
@@ -47,14 +47,14 @@ export type ShownMember = {
   readonly isSelf: boolean;
   readonly isLeader: boolean;
   readonly isLearner: boolean;
-  /** When it last became reachable; undefined while it is unreachable. */
+  /** When the connection to that member was last established; undefined while it is unreachable. */
   readonly answersSinceMs?: number;
   readonly clientUrls: readonly string[];
   readonly peerUrls: readonly string[];
 };
 
 export type Trouble = {
-  /** `look` means that the member is still serving. */
+  /** `look` means that the problem needs attention, but the member still serves. */
   readonly tone: 'look' | 'broken';
   readonly title: string;
   /** The consequence and the suggested action. */

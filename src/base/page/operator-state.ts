@@ -3,8 +3,8 @@ export type OperatorState = {
   readonly nowMs: number;
   readonly version: string;
   /**
-   * `waits`: another replica is active and this one is on standby. `starts`: the caches are still
-   * loading.
+   * `acts`: this pod is the active operator. `waits`: another pod is active, and this one is on
+   * standby. `starts`: the caches are still loading.
    */
   readonly state: 'acts' | 'waits' | 'starts';
   /** Empty means all namespaces. */

@@ -57,7 +57,7 @@ export type TopAnswer =
 
 /** The traffic of several members, largest rows first. */
 export type Traffic = Readonly<Record<LoadTable | 'members', readonly Load[]>> & {
-  /** The longest time that a member has counted. */
+  /** The longest period over which any of the members has counted requests. */
   readonly windowMs: number;
   readonly holders: readonly Holder[];
   readonly shares: readonly Share[];
@@ -74,7 +74,8 @@ export function weightOf({ perSecond }: Load, order: Order): number {
 /** Without an order, ranges are sorted by time and all else by requests. */
 export function mergeTraffic(members: readonly MemberTraffic[], order?: Order): Traffic {
   const table = (rowsOf: (member: MemberTraffic) => readonly Usage[], usual: Order = 'requests') =>
-    // Members may have counted for different times, so each one's rates are taken first.
+    // Members may have counted over periods of different lengths, so each member's counts are
+    // turned into rates before they are added.
     merged(
       members.flatMap((member) => rowsOf(member).map((row) => loadOf(row, member.windowMs))),
       addLoads,

@@ -1,4 +1,7 @@
-/** The prefix quotas in `top` and on the member's page. */
+/**
+ * Formats the prefix quotas (size limits for the keys under a prefix), for `etcd-ts top` and a
+ * member's web page.
+ */
 import { byFullness, needsCare, type PrefixUse, shareOf } from '../reports/fullness.ts';
 import { binaryBytes } from '../text/human-bytes.ts';
 import { countText } from './format.ts';

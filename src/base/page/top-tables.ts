@@ -119,7 +119,8 @@ export function topTable<Row extends { readonly name: string }>(
 }
 
 /**
- * Leaves out a prefix if a longer prefix accounts for nine tenths of it and so is more informative.
+ * Leaves out a prefix if a longer one accounts for nine tenths of its size. For example, `/app/` is
+ * left out if nearly all of it is in `/app/logs/`.
  */
 function innermost<Row extends { readonly name: string }>(
   rows: readonly Row[],

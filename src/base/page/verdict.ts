@@ -9,7 +9,8 @@ export type Verdict = { readonly tone: Tone; readonly title: string; readonly de
 type Seen = Pick<MemberPageData, 'members' | 'refusesWrites' | 'troubles'>;
 
 /**
- * The worst problem that one member sees. Among equally bad ones, the cluster's state comes first.
+ * The worst problem that one member sees. If a problem of the cluster, such as a missing leader, is
+ * as bad as one of the member itself, the cluster's is chosen.
  */
 export function verdictOf(seen: Seen): Verdict {
   const ofCluster = clusterVerdict(seen);

@@ -34,7 +34,11 @@ export type ReportedBackup = {
   readonly comparedWith?: string;
   /** The file is `NAME.snapshot.zst.age`. */
   readonly isEncrypted?: true;
-  /** The history that this backup belongs to, and all the histories at the destination. */
+  /**
+   * The ID of the history that this backup belongs to, and all the histories in the same folder or
+   * bucket. A history is one unbroken sequence of a cluster's revisions; a restore begins a new
+   * one.
+   */
   readonly history?: string;
   readonly histories?: readonly HistorySummary[];
 };

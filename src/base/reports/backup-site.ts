@@ -1,7 +1,7 @@
 /**
- * The variable that names the place where a cluster runs. Backups record the name, and a restore
- * compares it with its own to tell a drill from a rebuild. The operator sets it to
- * `NAMESPACE/NAME`. Older images ignore the variable.
+ * The variable that names a cluster's site. The operator sets it to the cluster's `NAMESPACE/NAME`,
+ * and backups record it. A cluster that is restored at the same site replaces the old one, while
+ * one at another site may be only a test. Older images ignore the variable.
  */
 export const siteVariable = 'ETCD_TS_BACKUP_SITE';
 

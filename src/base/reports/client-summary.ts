@@ -2,11 +2,11 @@
 
 /**
  * The operator, its backups, the kubectl plugin and etcdctl in a member's pod send this user agent.
- * So does a follower, towards its replica. These clients pick up new addresses and certificates by
- * themselves, so members leave them out of the summary.
+ * So does `replica follow`, in its calls to the replica. These clients pick up new addresses and
+ * certificates by themselves, so members leave them out of the summary.
  */
 export const ownUserAgent = 'etcd-ts-tools';
-/** Sets the user agent of ctl. */
+/** The environment variable that sets the user agent of `etcd-ts ctl`. */
 export const userAgentVariable = 'ETCDTS_USER_AGENT';
 
 /** These keep a summary below the 64 KiB that the operator accepts from a member. */

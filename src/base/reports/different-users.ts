@@ -1,6 +1,9 @@
-/** How the commands and the operator say that a replica's users differ from its source's. */
+/**
+ * The message of the commands and the operator for a replica whose users differ from those of the
+ * cluster that it copies.
+ */
 
-/** `left` is a report's `usersLeft`. */
+/** `left` describes the differences, and `fingerprint` is a digest of them. */
 export function changedUsersText(fingerprint: string, left: string): string {
   return `the users differ: ${left}. To accept that, promote with --acknowledge-users=${fingerprint}`;
 }

@@ -23,12 +23,18 @@ export function exitError(exitReason: ExitReason, message: string, options?: Err
   return Object.assign(new Error(message, options), { exitReason });
 }
 
-/** What is left of a member whose log has a hole. It is in the same log line as DamagedData. */
+/**
+ * What is left of a member whose write-ahead log has a hole: a damaged part, beyond which no entry
+ * may be applied. It is reported in the same log line as DamagedData.
+ */
 export type LogHole = {
   /** The term and index of the last entry before the hole. */
   readonly term: number;
   readonly index: number;
-  /** The store's position. Each entry from there up to the hole may add one revision. */
+  /**
+   * The last entry that the store has applied, and its revision then. Each entry from there up to
+   * the hole may add one revision.
+   */
   readonly appliedIndex: number;
   readonly revision: number;
 };
@@ -39,7 +45,10 @@ export function formatLogHole({ term, index, appliedIndex, revision }: LogHole):
   return `term=${term} index=${index} applied=${appliedIndex} revision=${revision}`;
 }
 
-/** Quoted text in the line cannot match, because its own quotes are escaped. */
+/**
+ * Text that the log line only quotes, such as a key, cannot match, because its quotation marks are
+ * escaped.
+ */
 const logHolePattern = new RegExp(
   `"${logHoleField}": ?"term=(\\d+) index=(\\d+) applied=(\\d+) revision=(\\d+)"`,
 );

@@ -3,8 +3,9 @@ import { shortened } from '../text/shortened.ts';
 const formerSources = ['runs', 'compacted', 'refuses', 'gone'] as const;
 
 /**
- * What a replica's follower tells the operator, in addition to the record in the replica. Anyone
- * who reaches the follower's port can read the report, so it names no keys.
+ * The follower is the process that replays the changes of a source cluster on its live copy, the
+ * replica. This is what it tells the operator, in addition to the state that the replica itself
+ * keeps. Anyone who reaches the follower's port can read the report, so it names no keys.
  */
 export type FollowerReport = {
   /** Why the follower cannot continue at the moment. Empty while it can. */
@@ -12,8 +13,8 @@ export type FollowerReport = {
   /** The problem's code, if a person must act; see `Report` in proto/replicapb/replica.proto. */
   readonly problemReason?: string;
   /**
-   * The state of the source after a promotion. With `compacted` or `refuses`, the source still runs
-   * and may have taken writes that the follower could not see.
+   * The state of the source after the replica was promoted to an ordinary cluster. With `compacted`
+   * or `refuses`, the source still runs and may have taken writes that the follower could not see.
    */
   readonly formerSource?: (typeof formerSources)[number];
   /** The first revision after the promotion at which the source has taken a write. */

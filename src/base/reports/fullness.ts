@@ -1,4 +1,7 @@
-/** The warnings about a store or a prefix that fills up. `status` and the page both show them. */
+/**
+ * The warnings about a store, or a key prefix with its own quota, that fills up. `etcd-ts status`
+ * and a member's web page both show them.
+ */
 import { binaryBytes } from '../text/human-bytes.ts';
 import { plural } from '../text/plural.ts';
 import { printable } from '../text/printable.ts';
@@ -46,7 +49,10 @@ export function needsCare(use: PrefixUse): boolean {
   return use.isHistoryLimited || shareOf(use) >= nearlyFullShare;
 }
 
-/** The prefixes that refuse writes for their history come first, and then the fullest. */
+/**
+ * Sorts first the prefixes that refuse writes because their old revisions take too much room, and
+ * then the fullest.
+ */
 export function byFullness(a: PrefixUse, b: PrefixUse): number {
   return Number(b.isHistoryLimited) - Number(a.isHistoryLimited) || shareOf(b) - shareOf(a);
 }

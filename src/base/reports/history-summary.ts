@@ -1,31 +1,36 @@
 import { maybeSite } from './backup-site.ts';
 
 /**
- * What tells one history in a backup destination from the others. Fields may be added, but never
- * changed or removed.
+ * Describes one history in a folder or bucket of backups. A history is one unbroken sequence of a
+ * cluster's revisions; a restore begins a new one. Fields may be added, but never changed or
+ * removed.
  */
 export type HistorySummary = {
   /** The value for `backup restore --history`. A later history has a greater ID. */
   readonly id: string;
   readonly clusterID: string;
-  /** `founded` (it began empty), `restored`, `moved` (with one prefix), `forced` or `unknown`. */
+  /**
+   * How the history began: `founded` (empty), `restored`, `moved` (restored from one key prefix of
+   * another cluster), `forced` (as by `--force-new-cluster`) or `unknown`.
+   */
   readonly began: string;
   /** The last stored revision, and the time up to which its changes are known. */
   readonly revision: number;
   readonly time: string;
   /**
-   * Set if a later history was restored or forced in this one's place, or a person has given it up.
+   * Set if a later history has replaced this one, or a person has marked it as not to be restored
+   * (`backup give-up`).
    */
   readonly isGivenUp?: boolean;
   /** The time at which a person gave it up. */
   readonly givenUpAt?: string;
   /** Set while this history and a history of another cluster are both growing. */
   readonly isConcurrent?: boolean;
-  /** Where its cluster runs (backup-site.ts). */
+  /** The namespace and name of its cluster (backup-site.ts). */
   readonly site?: string;
   /**
    * The cluster that this history's keys were moved out of, if that cluster backs up to the same
-   * destination.
+   * folder or bucket.
    */
   readonly movedFrom?: string;
 };
@@ -61,7 +66,10 @@ export function readHistories(value: unknown): readonly HistorySummary[] | undef
   });
 }
 
-/** `cluster c1 (history 0001ab3f, began empty), to revision 7 of 2026-12-23T13:00:00Z` */
+/**
+ * Returns a text such as `cluster c1 (history 0001ab3f, began empty), to revision 7 of
+ * 2026-12-23T13:00:00Z`.
+ */
 export function describeHistory(history: HistorySummary, end = 'to'): string {
   const seconds = history.time.replace(/\.\d+Z$/, 'Z');
   return `${nameCluster(history)}, ${end} revision ${history.revision} of ${seconds}`;

@@ -1,4 +1,7 @@
-/** Quotas by key prefix: the rules and thresholds that members and the operator share. */
+/**
+ * A prefix quota limits the size of the keys under one prefix. These are the rules and thresholds
+ * that members and the operator share.
+ */
 import { utf8Bytes } from '../bytes.ts';
 
 export const quotaModes = ['Enforce', 'Warn'] as const;
@@ -13,7 +16,8 @@ export type PrefixQuota = {
 /** Each quota adds five series to a member's metrics. */
 export const prefixQuotasMax = 1_000;
 /**
- * The limit in UTF-8 bytes. The maximum number of quotas with such prefixes still fits a ConfigMap.
+ * The longest prefix, in UTF-8 bytes. Even `prefixQuotasMax` quotas with such prefixes fit into a
+ * ConfigMap.
  */
 export const quotaPrefixBytesMax = 256;
 
@@ -23,37 +27,46 @@ export const quotaPrefixBytesMax = 256;
 export const quotaBytesPerKey = 64;
 
 /**
- * The thresholds at which a member refuses writes to a prefix because of its history (its old
- * versions). All shares are fractions of the backend quota.
+ * When the store is nearly full, a member refuses writes to a prefix whose history (its old
+ * versions) takes much room. Such a prefix is called limited. These are the thresholds. Each share
+ * is a fraction of `--quota-backend-bytes`.
  */
 export const historyLimit = {
-  /** With fewer declared prefixes, there is no neighbor to protect. */
+  /**
+   * With fewer prefix quotas than this, no prefix is limited, because there is no other prefix to
+   * protect.
+   */
   prefixesMin: 2,
   /**
-   * No prefix is limited until the enforced prefixes together have this much history and padding.
-   * With less, history is not what fills the store.
+   * No prefix is limited until the enforced prefixes together have this much history. The space
+   * that their records waste in database pages counts too. With less, history is not what fills the
+   * store.
    */
   historyShare: 0.25,
   /** When the store is fuller than this, a prefix is limited if it alone has `historyShare`. */
   firstShare: 0.85,
   /**
-   * When the store is fuller than this, a prefix is limited unless its history is within an equal
-   * part of `spareShare`. A limited prefix can then no longer write renewals either.
+   * When the store is fuller than this, a prefix is limited unless its history is less than
+   * `spareShare` divided by the number of enforced prefixes. A limited prefix can then no longer
+   * make small writes either, such as those with which a client renews its leadership.
    */
   lastShare: 0.97,
   spareShare: 0.01,
   /**
    * A limit ends when the store falls this far below the share at which the limit starts. When the
-   * store rises this far above that share, the prefix's renewals are refused too.
+   * store rises this far above that share, the prefix's small writes are refused too.
    */
   marginShare: 0.05,
 } as const;
 
 /**
  * Returns how full the store must be for a prefix with this share of history to be limited, or
- * Infinity if the prefix is never limited. With each further percent of the store, the history
- * needed for a limit falls by the same factor. So the prefixes with the most history are stopped
- * first, and all `enforced` prefixes are stopped before they can fill the store together.
+ * Infinity if the prefix is never limited. `enforced` is the number of prefixes with the mode
+ * `Enforce`.
+ *
+ * The fuller the store, the less history is needed for a limit: it falls exponentially between
+ * `firstShare` and `lastShare`. So the prefixes with the most history are stopped first, and all
+ * are stopped before they can fill the store together.
  */
 export function historyLimitStart(history: number, enforced: number): number {
   const { historyShare, firstShare, lastShare, spareShare } = historyLimit;

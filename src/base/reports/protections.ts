@@ -1,14 +1,14 @@
 /**
- * The protective defaults that a cluster started with, as a comma-separated list of names. A new
- * default must not cut off the clients of older data, so it applies only to a cluster that starts
- * empty. The cluster's claims and backups record the list, so that a cluster that comes back from
- * them has the same protections as before.
+ * The protective defaults that a cluster started with, such as TLS for clients. They are recorded
+ * as a comma-separated list of names. A new default must not cut off the clients of older data, so
+ * it applies only to a cluster that starts empty. The cluster's PVCs and backups keep the record,
+ * so that a cluster that is created from them has the same protections as before.
  */
 export const protections = { networkPolicy: 'network-policy', https: 'https' } as const;
 
 export type Protection = keyof typeof protections;
 
-/** Passes the record to a backup. */
+/** The environment variable in which the operator passes the record to a backup command. */
 export const protectionsVariable = 'ETCD_TS_BACKUP_PROTECTIONS';
 
 /**

@@ -1,16 +1,22 @@
-/** The users and roles that etcd-ts keeps for itself in a cluster, and the operator's list. */
+/**
+ * The users and roles that etcd-ts keeps for itself in a cluster. One of the roles is not for
+ * access: the operator stores a list in its permissions.
+ */
 
 export const operatorUser = 'etcd-ts-operator';
 /** The role in which the operator lists the users that it manages. */
 export const userRecordRole = 'etcd-ts-managed-users';
-/** The role in which a replica lists what it knows of its source's users and roles. */
+/**
+ * The role in which a replica lists what it knows of the users and roles of the cluster that it
+ * copies.
+ */
 export const sourceRecordRole = 'etcd-ts-source-users';
 
 /**
  * Each entry of the operator's list is a permission, whose key is one of these prefixes followed by
  * a name. A user under `deleted` is deleted with its EtcdUser, and a role under `deletedRole` with
- * its EtcdRole. A standby also lists the other names that it declares, so that its follower leaves
- * those names alone.
+ * its EtcdRole. On a replica, the other declared users (`retained`) and roles (`role`) are listed
+ * too, so that they are not overwritten by those of the cluster that it copies.
  */
 export const entryPrefixes = {
   deleted: `${userRecordRole}/`,
@@ -22,7 +28,8 @@ export const entryPrefixes = {
 const revokedPrefix = `${userRecordRole}:revoked-certificates/`;
 
 /**
- * A certificate with this user's name is refused as a login if it became valid before this time.
+ * A certificate with this user's name is refused as a login if its validity began before
+ * `beforeSeconds`.
  */
 export type Revocation = { readonly user: string; readonly beforeSeconds: number };
 
@@ -52,5 +59,8 @@ export type DeclaredNames = {
   readonly revocations?: readonly Revocation[];
 };
 
-/** Gives a restore in place the `DeclaredNames`, as JSON. */
+/**
+ * The environment variable that gives `backup restore` the `DeclaredNames`, as JSON. The operator
+ * sets it when it restores an existing EtcdCluster.
+ */
 export const declaredNamesVariable = 'ETCD_TS_RESTORE_DECLARED';

@@ -1,6 +1,10 @@
 import { type HistorySummary, readHistories } from './history-summary.ts';
 
-/** A way to narrow a request for a restore that fits several histories or revisions. */
+/**
+ * One of the choices that a refused restore offers, if the request fits several histories or
+ * revisions. A history is one unbroken sequence of a cluster's revisions; a restore begins a new
+ * one.
+ */
 export type RestoreChoice = { readonly history: HistorySummary; readonly toRevision?: number };
 
 const codes = ['fork', 'all-given-up', 'empty', 'no-space'] as const;
@@ -9,16 +13,17 @@ const codes = ['fork', 'all-given-up', 'empty', 'no-space'] as const;
 export type RestoreRefusal = {
   readonly refusal: string;
   /**
-   * Absent if only a narrower request helps. With `fork`, giving up the other histories helps too.
+   * The kind of refusal. It is absent if only a narrower request helps. `fork` means that several
+   * histories could hold the latest data; `backup give-up` for the unwanted ones then helps too.
    */
   readonly code?: (typeof codes)[number] | undefined;
-  /** The history that was continued last comes first. */
+  /** The history that was written to last comes first. */
   readonly choices: readonly RestoreChoice[];
   /** For `no-space`: about how large the restored store is. */
   readonly storeBytes?: number | undefined;
 };
 
-/** Undefined for any other text. */
+/** Returns undefined if the text is not a refusal. */
 export function maybeParseRefusal(text: string | undefined): RestoreRefusal | undefined {
   try {
     const { refusal, code, choices, storeBytes } = JSON.parse(text ?? '') as RestoreRefusal;

@@ -6,14 +6,20 @@ export type StreamReport = {
   readonly problem: string;
   /** Set from the start of the process until it has a snapshot and has stored every change. */
   readonly isStarting?: true;
-  /** Absent until the destination has been listed. */
+  /** Absent until the stream has listed the backups once. */
   readonly coverage?: Coverage;
 };
 
-/** What a destination can and cannot restore; each list is sorted oldest first. */
+/**
+ * What can and cannot be restored from a folder or bucket of backups. Each list is sorted oldest
+ * first.
+ */
 export type Coverage = {
   readonly restorable: readonly HistoryRange[];
-  /** The stretches between one cluster's restorable ranges. Their two ends are restorable. */
+  /**
+   * The gaps between one cluster's restorable ranges. The first and the last revision of a gap can
+   * themselves be restored.
+   */
   readonly gaps: readonly (HistoryRange & { readonly reason: string })[];
   readonly histories?: readonly HistorySummary[];
 };

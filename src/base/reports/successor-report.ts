@@ -2,11 +2,15 @@ import { type HistorySummary, readHistories } from './history-summary.ts';
 
 /** What `etcd-ts backup successor --result-file` writes. Fields are only ever added. */
 export type SuccessorReport = {
-  /** Absent if no history has continued the data in question. */
+  /**
+   * A later history in the backups that continues the stopped cluster's data, and so has all of it.
+   * Absent if there is none. A history is one unbroken sequence of a cluster's revisions; a restore
+   * begins a new one.
+   */
   readonly successor?: HistorySummary | undefined;
 };
 
-/** Undefined for any other text. */
+/** Returns undefined if the text is not such a report. */
 export function maybeParseSuccessorReport(text: string): SuccessorReport | undefined {
   try {
     const { successor } = JSON.parse(text) as SuccessorReport;

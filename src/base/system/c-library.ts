@@ -30,8 +30,9 @@ type Functions = Ffi.DynamicLibraryResult<typeof signatures>['functions'];
 /**
  * The functions whose system calls Node.js itself never makes. A seccomp filter that lets Node.js
  * run may still kill the process for one of them, as systemd's `@system-service` does for mincore.
- * Under a filter, a child process therefore tries them first. Each expression is true if the call
- * reached the kernel. If a call kills the child, the calls after it are not used either.
+ * Under a filter, a child process therefore calls them first, which is called their trial. Each
+ * expression is true if the call reached the kernel. If a call kills the child, the calls after it
+ * are not used either.
  */
 const trials: Partial<Record<Name, string>> = {
   posix_fadvise: "c.posix_fadvise(fs.openSync('/dev/null'), 0n, 0n, 0) === 0",

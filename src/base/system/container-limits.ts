@@ -10,7 +10,7 @@ export type ContainerLimits = {
 const MIB = 1024 * 1024;
 /** Below this a member cannot start, or the kernel would kill it in the middle of its work. */
 const MEMORY_TOO_SMALL_BYTES = 96 * MIB;
-/** Below this it runs, but a large Range or a snapshot can exhaust it. */
+/** Below this a member runs, but a large Range or a snapshot can exhaust its memory. */
 const MEMORY_TIGHT_BYTES = 192 * MIB;
 /** Values at and above this in cgroup v1 mean "no limit". */
 const V1_UNLIMITED = 2 ** 62;
@@ -19,7 +19,7 @@ const V1_UNLIMITED = 2 ** 62;
  * operation at a time. More threads would only compete for the same disk.
  */
 const THREADS = { fewest: 3, most: 4 };
-/** Finding the limit reads a dozen files. */
+/** How long the memory limit is cached, because finding it reads a dozen files. */
 const REREAD_MS = 5_000;
 
 type Read = (path: string) => string | undefined;
@@ -68,7 +68,10 @@ export function readContainerLimits(read: Read): ContainerLimits {
   return { memoryBytes: lowest(memory), cpus: lowest(cpus) };
 }
 
-/** The paths from the root down. A container sees its own group as the root, and no other. */
+/**
+ * The paths of the process's control group and its ancestors, from the root down. A container sees
+ * its own group as the root, and no other.
+ */
 function groupsOf(controller: 'cpu' | 'memory', read: Read): readonly string[] {
   const groups = read('/proc/self/cgroup') ?? '';
   const inV1 = new RegExp(`^\\d+:[^:]*\\b${controller}\\b[^:]*:(.*)`, 'm').exec(groups);

@@ -11,12 +11,13 @@ type Started = {
 };
 
 /**
- * The command that runs this program from `folder`, for hints that users copy. It is the bare name
- * if that is on the PATH, a path in a checkout, and `npx` beside an installed package.
+ * The command that runs this program from `folder`, for hints that users copy. It is `etcd-ts` if
+ * that is on the PATH, `npx etcd-ts` if the package is installed in or above the folder, and
+ * otherwise the path of bin/etcd-ts.
  */
 export function invocationCommand({ argv, env }: Started, folder: string): readonly string[] {
   const [, script = ''] = argv;
-  // Sources and bundles are each in a folder beside bin/.
+  // The running script is in a folder beside bin/, whether it is a source file or the bundle.
   const own = join(dirname(realPath(script)), '..', 'bin', name);
   if (!existsSync(own)) return [name]; // The layout is unknown.
   const isOwn = (path: string): boolean => realPath(path) === realPath(own);

@@ -1,4 +1,6 @@
-/** The text in at most `max` characters. A longer one is cut between words, and ends with `...`. */
+/**
+ * The text in at most `max` characters. A longer text is cut between words, and ends with `...`.
+ */
 export function shortened(text: string, max: number): string {
   return text.length <= max ? text : cut(text, max - 3);
 }

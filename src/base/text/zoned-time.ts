@@ -10,7 +10,7 @@ export function maybeZonedTime(text: string): string | undefined {
   if (day === undefined) return undefined;
   const zone = hours === undefined ? 'Z' : `${hours}:${minutes}`;
   const whole = `${day}T${time}${seconds.replace(',', '.')}${zone}`;
-  // Date.parse takes the 31st of a short month for a day of the next.
+  // `Date.parse` accepts a day such as 31 April, and takes it for 1 May.
   const isReal = !Number.isNaN(Date.parse(whole)) && new Date(day).toISOString().startsWith(day);
   return isReal ? whole : undefined;
 }

@@ -176,7 +176,8 @@ export class DerReader {
     const full = isShort ? century + text.replace(/^\d{10}(?!\d)/, '$&00') : text;
     const [, y, month, d, h, m, s, zone = ''] = timeText.exec(full) ?? [];
     const local = `${y}-${month}-${d}T${h}:${m}:${s}`;
-    // A date that does not exist, such as 30 February, comes back as another.
+    // A date that does not exist, such as 30 February, is parsed as another day, and so fails this
+    // comparison.
     this.require(new Date(`${local}Z`).toJSON()?.startsWith(local) === true);
     return Date.parse(local + zone.replace(/\d\d$/, ':$&'));
   }

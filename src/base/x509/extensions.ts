@@ -11,9 +11,11 @@ export type Extensions = AltNames & {
   /** The extension with the alternative names, in DER. */
   readonly altNames?: Buffer;
   readonly basicConstraints?: { readonly isAuthority: boolean; readonly pathLengthMax: number };
-  /** Whether the key usages allow signing certificates, as they do when there are none. */
+  /**
+   * Whether the key usages allow signing certificates. True if the certificate has no key usages.
+   */
   readonly maySign: boolean;
-  /** Whether the key usages name the signing of certificates. */
+  /** Whether the key usages explicitly include the signing of certificates (keyCertSign). */
   readonly hasSigningUsage?: boolean;
   /** Like `maySign`, for signing handshakes. Go does not look at this. */
   readonly maySignHandshakes: boolean;
@@ -47,8 +49,8 @@ const none: Extensions = {
 };
 
 /**
- * A reader sets `hasUnhandled` if it understood too little. That matters only for a critical
- * extension.
+ * Parses one extension. It sets `hasUnhandled` if the extension has content that it does not
+ * understand, which matters only if the extension is critical.
  */
 type Reader = (value: DerReader, bytes: Buffer) => Partial<Extensions>;
 
@@ -130,7 +132,10 @@ function readPolicy(from: DerReader): string {
   return from.next(derTag.objectId).content.toString('hex');
 }
 
-/** Each number of an object id has no leading 0x80, and ends with a byte below that. */
+/**
+ * Each number of an object id is a run of bytes that does not begin with 0x80, and ends with a byte
+ * below 0x80.
+ */
 const objectIdInHex = /^(?:(?!80)(?:[89a-f].)*[0-7].)+$/;
 
 function readPolicies(value: DerReader): Partial<Extensions> {
@@ -154,7 +159,10 @@ function readPolicyConstraints(value: DerReader): Partial<Extensions> {
   };
 }
 
-/** Nothing is fetched from these places, but Go refuses a certificate that garbles them. */
+/**
+ * No revocation list is fetched from these places, but Go refuses a certificate in which they are
+ * malformed.
+ */
 function checkDistributionPoints(value: DerReader): Partial<Extensions> {
   const first = contextTag(0, true);
   for (const point of value.enter().all((list) => list.enter())) {

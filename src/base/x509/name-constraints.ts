@@ -21,7 +21,7 @@ const tags = {
   addresses: contextTag(7, false),
 };
 
-/** Bounds the work for one chain, in which every name meets every constraint. */
+/** Bounds the work for one chain, in which every name is compared with every constraint. */
 const comparisonsMax = 250_000;
 
 function byKind(values: readonly DerValue[], from: DerReader): AltNames {
@@ -131,7 +131,10 @@ function namesProblem(names: AltNames, constraints: NameConstraints): string | u
   ].find((problem) => problem !== undefined);
 }
 
-/** A constraint covers its domain and all below; with a leading dot, only those below. */
+/**
+ * A constraint covers its domain and all subdomains. With a leading dot, it covers only the
+ * subdomains.
+ */
 function inDomain(text: string): (constraint: string, isExcluded: boolean) => boolean {
   const name = text.toLowerCase();
   const parentOf = (domain: string): string => domain.replace(/^[^.]*/, '');
@@ -139,7 +142,8 @@ function inDomain(text: string): (constraint: string, isExcluded: boolean) => bo
     const domain = constraint.toLowerCase();
     if (domain === '' || domain === name) return true;
     if (name.endsWith(domain.startsWith('.') ? domain : `.${domain}`)) return true;
-    // A wildcard may stand for the excluded name.
+    // `*.example.com` is excluded if `a.example.com` is, because the wildcard may stand for that
+    // name.
     const parent = parentOf(name);
     return isExcluded && name.startsWith('*') && parent !== '' && parent === parentOf(domain);
   };

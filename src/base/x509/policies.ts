@@ -1,12 +1,12 @@
 import type { Certificate } from './certificate.ts';
 
-/** 2.5.29.32.0 */
+/** The object id of anyPolicy, 2.5.29.32.0, in hexadecimal DER. */
 const anyPolicy = '551d2000';
 
 /**
  * RFC 5280, 6.1, for a verifier that asks for no particular policy. A chain then fails only if an
  * authority in it requires a policy and no policy holds for the whole chain. The chain begins with
- * the leaf, and its anchor is not checked.
+ * the leaf, and its last certificate, the trusted CA, is not checked.
  */
 export function hasValidPolicies(chain: readonly Certificate[]): boolean {
   const path = chain.slice(0, -1).reverse();

@@ -1,8 +1,9 @@
 /**
- * Decides whether a certificate is trusted, by the rules of Go's crypto/x509 and in its words.
- * OpenSSL's rules differ, and etcd's users rely on Go's: every certificate in a CA file is an
- * anchor, self-signed or not, and every candidate with the issuer's name is tried.
- * docs/reference/compatibility.md lists what is trusted beyond that.
+ * Decides whether a certificate is trusted, by the rules of Go's crypto/x509 and with its error
+ * messages. OpenSSL's rules differ, and etcd's users rely on Go's: every certificate in a CA file
+ * is a trust anchor, self-signed or not, and every certificate with the issuer's name is tried as
+ * the issuer. docs/reference/compatibility.md lists the certificates that are trusted here although
+ * Go refuses them.
  */
 import { type Certificate, nameKey } from './certificate.ts';
 import { hostProblem } from './host-names.ts';
@@ -13,7 +14,7 @@ import { signatureProblem } from './signature.ts';
 export const usageIds = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' };
 const anyUsage = '2.5.29.37.0';
 
-/** Go's bound on the work for one verdict. */
+/** Go's limit on the number of possible issuers that are tried for one certificate. */
 const candidatesMax = 100;
 
 /** Returns the trusted certificates that have this subject. */
@@ -113,7 +114,10 @@ function chainsFrom(child: Certificate, chain: Chain, search: Search): readonly 
   return problem ?? `x509: certificate signed by unknown authority${hint ?? ''}`;
 }
 
-/** Key ids only sort the candidates, so that `candidatesMax` does not cut off the likely one. */
+/**
+ * The possible issuers of a certificate. A key id that does not match excludes none. It only sorts
+ * them, so that `candidatesMax` does not cut off the likely one.
+ */
 function candidatesFor({ issuer, issuerKeyId }: Certificate, search: Search) {
   const wanted = issuerKeyId?.toString('hex') ?? '';
   const rank = ({ keyId }: Certificate): number => {

@@ -22,9 +22,9 @@ export type MemberView = {
 export type ClusterView = {
   readonly clusterId: bigint;
   readonly members: readonly MemberView[];
-  /** Set while the cluster is a replica. */
+  /** Set while the cluster is a replica, that is, a read-only live copy of another cluster. */
   readonly replica?: ReplicaRecord;
-  /** Whether `etcd-ts up` runs the members. */
+  /** Whether the members are local processes that `etcd-ts up` manages. */
   readonly isManaged?: boolean;
 };
 

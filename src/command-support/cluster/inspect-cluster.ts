@@ -63,7 +63,7 @@ export async function inspectCluster(
   return { clusterId: first.status.header?.clusterId ?? 0n, members, ...(replica && { replica }) };
 }
 
-/** The prefix quotas that the user may read. Go etcd has none, and refuses the call. */
+/** The quotas of key prefixes that the user may read. Go etcd has none, and refuses the call. */
 export async function inspectQuotas(
   session: Dialer,
   { members }: ClusterView,
@@ -130,7 +130,8 @@ async function probeEndpoint(session: Dialer, endpoint: string): Promise<Probe> 
 
 /**
  * Reads a serving member's status again after all logins. Each login is a log entry, so a member
- * queried earlier would appear to lag. The linearizable read waits until it has applied them.
+ * queried earlier would appear to lag. The linearizable read waits until the member has applied all
+ * logins.
  */
 async function refreshed(probe: Probe): Promise<Probe> {
   const { connection } = probe;
@@ -143,7 +144,10 @@ async function refreshed(probe: Probe): Promise<Probe> {
   return { ...probe, ...serving, status };
 }
 
-/** Tries a linearizable read. A replica refuses it only after its own quorum has answered. */
+/**
+ * Tries a linearizable read. A replica (a read-only copy of another cluster) refuses such reads,
+ * but only after its own quorum has answered, so that refusal also shows that the member serves.
+ */
 async function askServing(
   connection: Connection,
   deadline: number,

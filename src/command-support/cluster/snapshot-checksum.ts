@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 
-/** The data comes in whole sectors, and its checksum after them. */
+/** A snapshot's data is a multiple of this size, and the checksum follows it. */
 const sectorBytes = 512;
 const checksumBytes = 32;
 

@@ -14,9 +14,9 @@ export type Call = {
 };
 
 export interface Command extends CommandSyntax<Command> {
-  /** A command has either this or subcommands. */
+  /** A command has either `run` or subcommands. */
   readonly run?: (call: Call) => Promise<void> | void;
 }
 
-/** What the catalog loads on demand. */
+/** The part of a command that ctl/catalog.ts loads only when the command is run. */
 export type CommandBody = Omit<Command, 'name' | 'about' | 'group'>;

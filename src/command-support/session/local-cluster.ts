@@ -16,7 +16,10 @@ export type RunningCluster = {
   readonly progress?: string;
   /** Why the manifest, or a part of it, is not in effect. */
   readonly unapplied?: readonly string[];
-  /** The credential files and a client command that uses them; undefined for an open cluster. */
+  /**
+   * The credential files and a client command that uses them; undefined if the cluster needs no
+   * credentials.
+   */
   readonly client?: {
     readonly cacert?: string;
     readonly cert?: string;

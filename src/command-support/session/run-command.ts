@@ -54,8 +54,9 @@ export async function runCommand(
 }
 
 /**
- * For a cluster that the caller has found. Refuses --endpoints, so that the cluster's credentials
- * cannot go to another server, and allows more time for the tunnel.
+ * Adjusts the flags if the caller, the kubectl plugin, has already found the cluster. It refuses
+ * --endpoints, so that the cluster's credentials cannot go to another server. It also lengthens the
+ * timeouts, because the connection goes through the API server.
  */
 function takeFoundCluster(flags: FlagValues): undefined {
   if (isClusterSpecified(flags))

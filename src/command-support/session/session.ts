@@ -16,7 +16,10 @@ export type Surroundings = {
   readonly environment: Environment;
   readonly output: Output;
   readonly input: Input;
-  /** A cluster that the caller has found. Flags may still choose other credentials. */
+  /**
+   * A cluster that the caller, the kubectl plugin, has already found. Flags may still choose other
+   * credentials.
+   */
   readonly cluster?: FoundCluster;
   readonly userAgent?: string;
 };
@@ -180,7 +183,8 @@ export class Session {
   async #login(prefix = '', prompt = 'Password: '): Promise<ConnectionSettings['login']> {
     const given = this.#flags.text(`${prefix}user`);
     if (given === '') {
-      // A certificate that was given names its own user.
+      // With `--cert`, the certificate's common name is the user, so the login that the caller has
+      // found is not used.
       return prefix === '' && !this.#flags.isGiven('cert') ? this.#cluster?.login : undefined;
     }
     const password = this.#flags.text(`${prefix}password`);

@@ -4,7 +4,10 @@ import { type ClientTls, grpcTlsContext } from '../../base/net/grpc-client.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../failure.ts';
 
-/** Returns undefined if no flag asks for TLS. A certificate or CA flag does. */
+/**
+ * Returns the TLS settings, or undefined if no flag asks for TLS. `--cert`, `--key` and `--cacert`
+ * each ask for it.
+ */
 export function readTls(flags: FlagValues): ClientTls | undefined {
   for (const name of ['cert', 'key', 'cacert']) {
     if (flags.isGiven(name) && flags.text(name) === '') {
@@ -59,7 +62,7 @@ function reloading(paths: readonly string[], first: Files): ClientTls {
   let last = load(first);
   const reload = () => {
     try {
-      // A pipe can be read only once.
+      // A path may be a pipe, which can be read only once, so only regular files are read again.
       const files = paths.map((path, at) =>
         path !== '' && statSync(path).isFile() ? readFileSync(path) : first[at],
       );

@@ -15,7 +15,7 @@ export type Line = string | Uint8Array;
 
 export type Answer = {
   readonly simple: () => Iterable<Line>;
-  /** Exact values by name. */
+  /** The lines for `-w fields`. */
   readonly fields?: () => Iterable<Line>;
   readonly table?: () => string;
   /** A protobuf message and its full type name, printed like the Go struct, or a custom value. */

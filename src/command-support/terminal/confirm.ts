@@ -3,7 +3,10 @@ import { createInterface } from 'node:readline';
 import { isatty, ReadStream } from 'node:tty';
 import { badArguments } from '../failure.ts';
 
-/** Asks at the terminal, also if standard input is a pipe. Refuses if no person can see it. */
+/**
+ * Asks a question at the terminal, even if standard input is a pipe. Throws if there is no
+ * terminal.
+ */
 export async function confirm(question: string, stop: AbortSignal): Promise<boolean> {
   const input = terminalInput();
   if (input === undefined) throw badArguments('there is no terminal to ask at: give --yes');

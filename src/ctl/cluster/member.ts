@@ -199,7 +199,10 @@ type Members = {
   readonly members: readonly Member[];
 };
 
-/** Only member commands print JSON ids as strings with `--hex`. */
+/**
+ * With `--hex`, the JSON has the ids as hexadecimal strings. In etcdctl only the `member` commands
+ * do that.
+ */
 function membersAnswer(type: string, answer: Members, isHex: boolean): Pick<Answer, 'json'> {
   const full = `etcdserverpb.${type}`;
   if (!isHex) return { json: { type: full, message: answer } };

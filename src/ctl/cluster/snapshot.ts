@@ -30,7 +30,8 @@ async function runSave({ args, flags, session }: Call): Promise<void> {
     throw badArguments('snapshot save expects one argument <filename>');
   }
   const { endpoints } = await session.settings();
-  // For this folder's cluster, any member will do.
+  // Without `--endpoints`, several endpoints can only come from the cluster of `etcd-ts up`. Any
+  // member will do then.
   if (endpoints.length !== 1 && isClusterSpecified(flags)) {
     const words = 'snapshot must be requested to one selected node, not multiple';
     throw interrupted(`${words} [${endpoints.join(' ')}]`);

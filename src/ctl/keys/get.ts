@@ -108,7 +108,10 @@ export function getRequest(args: readonly string[], flags: FlagValues): RangeReq
   return request;
 }
 
-/** The key range of `get` or `del`. `check` runs between the flag and argument checks. */
+/**
+ * The key range of `get` or `del`. `check` is the caller's own check of its flags. It runs after
+ * `--prefix` and `--from-key` are checked, and before the arguments are.
+ */
 export function rangeOf(
   args: readonly string[],
   flags: FlagValues,

@@ -114,7 +114,7 @@ const results: Readonly<Record<string, number>> = {
   '<': result.LESS,
 };
 
-/** `mod("key") > "0"` */
+/** Parses a comparison such as `mod("key") > "0"`. */
 function compareOf(line: string): CompareInit {
   const malformed = (more: string): Failure =>
     new Failure(exitCodes.invalidInput, `malformed comparison: ${line}${more}`);

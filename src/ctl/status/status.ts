@@ -67,7 +67,7 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
     !isClusterSpecified(flags) || endpoints.join() === one.endpoints.join();
   const up = local?.kind === 'running' && isMeant(local) ? local : undefined;
   const fromUp = up === undefined ? [] : notesFrom(up);
-  // The default endpoint may lead to another cluster.
+  // Do not fall back to the default endpoint, because it may lead to another cluster.
   if (up?.endpoints.length === 0) {
     const what = 'the cluster of this folder has no running member';
     throw reportUnreachable(session, asTyped({ what, next: managedByUpAdvice }), fromUp);
@@ -98,7 +98,10 @@ function roleFinding({ title, text }: ReturnType<typeof describeReplica>, isUp: 
   return { what: printableLines(`${title}. ${text}`), next };
 }
 
-/** What only `up` knows: the parts of the manifest that are not in effect, and what it is doing. */
+/**
+ * What only `etcd-ts up`, which runs a local cluster from a manifest, knows: the parts of the
+ * manifest that are not in effect, and what it is doing to the members.
+ */
 function notesFrom({ unapplied = [], progress }: RunningCluster): readonly Finding[] {
   const next = 'follow that message or fix the manifest, which is reloaded when it changes';
   const notes = unapplied.map((why) => ({ what: printableLines(why), next }));
@@ -212,7 +215,10 @@ function findingLines({ what, next }: Finding): string[] {
   return [...wrapped(`! ${what}`, '  '), ...wrapped(`  → ${next}`, '    ')];
 }
 
-/** A message of `up` may end in a command to copy, which has no quotes around it. */
+/**
+ * Like `findingLines`, but does not wrap the message. A message of `up` may end in a command to
+ * copy, and that has no quotes by which `wrapped` would keep it on one line.
+ */
 function unwrappedLines({ what, next }: Finding): string[] {
   return ['', `! ${what}`, ...wrapped(`  → ${next}`, '    ')];
 }

@@ -9,7 +9,10 @@ const enter = '\x1b[?1049h\x1b[?25l\x1b[?7l';
 const leave = '\x1b[?7h\x1b[?25h\x1b[?1049l';
 /** In raw mode Ctrl-C and Ctrl-D arrive as keys. */
 const quitKeys = ['q', 'Q', '\x03', '\x04'];
-/** The screen is drawn without the members that take longer than this. */
+/**
+ * The screen is redrawn this long after the members were asked, without waiting for those that are
+ * slower.
+ */
 const answerMs = 300;
 
 /** Redraws the screen until the user quits, and leaves the terminal as it was. */
@@ -28,7 +31,8 @@ export async function showLive(
     output.raw(`\x1b[H${lines.map((line) => `\x1b[2K${line}`).join('\r\n')}`);
   };
   const onKeys = (typed: Buffer): void => {
-    // The sequences of arrows and function keys contain digits.
+    // Ignore escape sequences, such as those of the arrow keys, because their digits would select a
+    // table.
     for (const key of typed[0] === 0x1b ? '' : typed.toString()) {
       if (quitKeys.includes(key)) quit.resolve();
       view = viewAfter(view, key);

@@ -24,7 +24,10 @@ export type Sample = {
   readonly problems: readonly string[];
 };
 
-/** Asks every endpoint for its traffic, and one for the space, which is the same on all. */
+/**
+ * Asks every endpoint for its traffic (the requests that it has served). Only one is asked for the
+ * space that each prefix takes, because that is the same on all members.
+ */
 export class Members {
   readonly #session: Session;
   readonly #question: TrafficRequestInit;
@@ -84,7 +87,7 @@ export class Members {
     await Promise.all(Array.from(this.#endpoints, ask));
   }
 
-  /** Stays with one member as long as it answers, so that only that one scans. */
+  /** Asks the same member for as long as it answers, so that only one member scans its keys. */
   askSpace(): Promise<void> {
     return this.#singleFlight('the space', async () => {
       const others = this.#answering().map(([endpoint]) => endpoint);
@@ -117,7 +120,10 @@ export class Members {
     }
   }
 
-  /** One endpoint for each member: two names of a member must not count it twice. */
+  /**
+   * The endpoints that have answered, but only one for each member. A member that is reached under
+   * two names must not be counted twice.
+   */
   #answering(): [string, TrafficResponse][] {
     const ours = this.#answered().filter(([, answer]) => this.#isOurs(answer));
     return [...new Map(ours.map((one) => [one[1].header?.memberId, one])).values()];

@@ -113,7 +113,10 @@ function viewOf(flags: FlagValues): View {
   return { order, table: 0, rowsMax: flags.number('limit') };
 }
 
-/** Waits until the members have counted for long enough, and the scan has ended. */
+/**
+ * Waits until the members have counted requests for `durationMs`, and the scan of the keys has
+ * ended.
+ */
 async function measure(members: Members, durationMs: number, output: Output): Promise<void> {
   const leftMs = durationMs - Math.min(...members.sample.traffic.map(({ windowMs }) => windowMs));
   if (leftMs > 0 && process.stderr.isTTY) {
@@ -128,7 +131,7 @@ async function measure(members: Members, durationMs: number, output: Output): Pr
     if (performance.now() - toldMs >= progressMs) {
       toldMs = performance.now();
       if (isScanning) output.complaint(`Scanned ${plural(countText(space.scannedKeys), 'key')}…`);
-      // A member that is not asked stops counting.
+      // Keep asking, because a member stops counting requests when nobody asks for them.
       void members.askTraffic();
     }
     await sleep(pollMs);

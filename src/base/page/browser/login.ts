@@ -17,7 +17,10 @@ export class Login {
   readonly #answer = element('p', { role: 'alert' });
   readonly #done: () => void;
   #token = '';
-  /** A poll that was sent before the login may still be refused after it. */
+  /**
+   * True once the member has accepted the token. Until then a refusal does not end the login,
+   * because it may answer a poll that was sent before the login.
+   */
   #isAccepted = false;
 
   constructor(done: () => void) {

@@ -7,7 +7,10 @@ import { row, table } from './table.ts';
 
 const rowsMax = 6;
 
-/** The tables of `etcd-ts top`. The member counts and scans only while they are unfolded. */
+/**
+ * The tables of `etcd-ts top`, in a section that can be folded. They are polled only while it is
+ * open, because the member counts requests and scans its keys only while someone asks.
+ */
 export function topSection(headers: () => Readonly<Record<string, string>>): HTMLElement {
   const summary = element('div');
   const tables = element('div', { class: 'tables' });
@@ -60,7 +63,7 @@ function tableNode({ columns, rows }: TopTable): HTMLElement {
     return node;
   });
   const body = element('tbody', {}, ...(nodes.length > 0 ? nodes : [row('None')]));
-  // On a narrow screen it scrolls sideways, also by keyboard.
+  // On a narrow screen the table scrolls sideways. `tabindex` lets the keyboard scroll it too.
   const attributes = { tabindex: '0', 'aria-label': columns[0] ?? '' };
   const more = `${rows.length - rowsMax} more: see "etcd-ts top"`;
   const notes = rows.length > rowsMax ? [element('p', {}, more)] : [];
