@@ -50,8 +50,8 @@ const privateKey = /AGE-SECRET-KEY-|AGE-PLUGIN-|PRIVATE KEY/i;
 const publicKeyLabel = /^Public key:\s*/;
 
 /**
- * Returns the public keys to encrypt to. The result is empty only if neither a flag nor the
- * variable is given.
+ * Returns the public keys to encrypt to. The result is empty if neither a flag nor the variable is
+ * given. A command that does not declare `recipientFlags` ignores the variable too.
  */
 export async function recipientsOf(call: KeySources): Promise<readonly string[]> {
   if (!hasFlags(call, recipientFlags)) return [];
@@ -151,8 +151,8 @@ async function recipientOf({ text, where }: Key): Promise<string> {
 }
 
 /**
- * Generates a private key. It is post-quantum, so that it is never weaker than the keys of the
- * backups.
+ * Generates a private key, such as the one that encrypts undo files. It is post-quantum, so that
+ * those files are never less protected than the backups, whichever kind of key the backups use.
  */
 export async function newIdentity(): Promise<string> {
   return await (await import('age-encryption')).generateHybridIdentity();

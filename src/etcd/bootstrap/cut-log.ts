@@ -47,7 +47,8 @@ export async function cutLog(wal: string, applied: Applied): Promise<string | un
 
 /**
  * If a start failed because of a hole in the log, adds to the error the position up to which
- * `cutLog` would keep the log. The operator lists that part as a copy that it can recover from.
+ * `cutLog` would keep the log. From that position the operator knows how much data this member
+ * would keep if a lost quorum were recovered from it.
  */
 export async function withLogHole(
   error: unknown,

@@ -14,7 +14,10 @@ export function inheritAddresses(stream: Duplex, ends: SocketAddresses): void {
   bridged.set(stream, ends);
 }
 
-/** The addresses are undefined if the stream is not a socket or is closed. */
+/**
+ * A stream that is not a socket has the addresses that `inheritAddresses` gave it, if any. The
+ * addresses of a closed socket may be undefined.
+ */
 export function socketAddresses(socket: Duplex): SocketAddresses {
   if (!(socket instanceof Socket)) {
     return bridged.get(socket) ?? { local: undefined, remote: undefined };

@@ -34,8 +34,8 @@ export function withReason(member: MemberState): string {
 }
 
 /**
- * Why a member is unhealthy; '' if it is healthy. A process that cannot run takes precedence,
- * because without a quorum the only other reason would be that the member is not listed.
+ * Returns why a member is unhealthy, or '' if it is healthy. If its process cannot start or keeps
+ * crashing, that is the reason given, because it says more than a symptom such as a missing quorum.
  */
 export function unhealthyReason(member: MemberState): string {
   const { pod, report, volume, workload, verdict } = member;

@@ -16,8 +16,8 @@ export type Exchange = {
   /** False if the client waits for the answer without ending the body. */
   readonly doesBodyEnd: boolean;
   /**
-   * Returns the body. If it is still arriving or exceeds `bytesMax`, reads nothing and returns
-   * undefined.
+   * Returns the body. If it is empty, is still arriving or exceeds `bytesMax`, reads nothing and
+   * returns undefined. For a WebSocket it always returns undefined.
    */
   takeWholeBody(bytesMax: number): Uint8Array | undefined;
   /** Emits `close` when the client has left. Call `takeOver` before writing to it. */

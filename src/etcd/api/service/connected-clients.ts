@@ -41,7 +41,8 @@ type Connection = {
 /**
  * Tracks which clients are connected and with which credentials, so that the operator can tell
  * which clients a change would cut off. Clients with the same credentials form a group. After a
- * connection's first call, a call costs one lookup. Nothing here grants a right.
+ * connection's first call, a call costs one lookup, unless authentication is on and the client is
+ * not identified yet. Nothing here grants a right.
  */
 export class ConnectedClients {
   readonly #access: Users;

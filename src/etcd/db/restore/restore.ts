@@ -317,7 +317,8 @@ export class RestoredBuckets implements BucketImport {
     for (const entry of withLaterHistory(saved, this.#history)) {
       this.latest = Math.max(this.latest, parseEtcdRevisionKey(entry[0]).main);
       if (this.#only?.has(entry) === false) continue;
-      // The new bump's record supersedes an earlier one, which etcd's compaction would remove.
+      // A bump is stored as a record with an empty value. A new bump drops the records of earlier
+      // ones, as etcd's compaction would.
       if (this.#bump === 0 || entry[1].length > 0) yield entry;
     }
     if (this.#bump === 0) return;

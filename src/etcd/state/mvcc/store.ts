@@ -89,17 +89,14 @@ export type StoreOptions = {
   readonly sharing?: Sharing | undefined;
   /** Whether the store's pages must be read from the disk; see ReadAhead. */
   readonly waitsForDisk?: () => boolean;
-  /** True for the outline of a snapshot, which has its revision but not its keys. */
+  /** True while the store has only the revision of a leader's snapshot, but not yet its keys. */
   readonly isLoading?: boolean;
   /**
    * Known damage pauses the compaction, which must not delete records on the basis of damaged ones.
    */
   readonly damage?: { readonly finding: string | undefined; onChange(run: () => void): () => void };
   readonly observer?: StoreObserver;
-  /**
-   * True while the store has only the outline of a leader's snapshot: its revision, but not its
-   * keys.
-   */
+  /** The caller may supply the counters, so that they continue when the store is replaced. */
   readonly counts?: StoreCounts;
   readonly compactionMeter?: CompactionMeter;
 };
@@ -208,8 +205,8 @@ export class MvccStore {
   /**
    * True if the history (the table of all versions, by revision) may hold orphans, which are old
    * versions of keys that have been deleted. An export of such a store could bring those keys back.
-   * That is so in a store that was opened in the middle of a compaction, or was last compacted by
-   * Go etcd or an early release, until `resumeCompaction` is done.
+   * A store may hold orphans if it was opened in the middle of a compaction, or was last compacted
+   * by Go etcd or an early release. `resumeCompaction` removes them.
    */
   get mayHoldOrphans(): boolean {
     return this.#mayHoldOrphans;
@@ -369,7 +366,7 @@ export class MvccStore {
 
   /**
    * Whether the live keys at the start of a range use at least `bytes` of a quota. The count stops
-   * at the first key for which `isCounted` is false.
+   * after `limits.slowGetKeysMax` keys, or at the first key for which `isCounted` is false.
    */
   holdsBytes(
     key: Uint8Array,
@@ -417,7 +414,10 @@ export class MvccStore {
     return this.#backend.read((txn) => readChanges(txn, from, this.#currentRevision, bounds));
   }
 
-  /** Prefetches for `changes` and resolves with the number covered; undefined if not needed. */
+  /**
+   * Prefetches the history from revision `from` on, and resolves with the number of changes that
+   * `changes` can then read. Returns undefined if no prefetch is needed.
+   */
   changesAhead(from: number): Promise<number> | undefined {
     return this.ahead.isWorthwhile ? this.ahead.changes(historyKey(from, 0)) : undefined;
   }
@@ -472,7 +472,7 @@ export class MvccStore {
     return this.#compactionHashes;
   }
 
-  // The methods below are for the applier, which calls them inside a backend transaction.
+  // The methods below write and compact. Those that take a `txn` run inside a backend transaction.
 
   /** Runs `work` as one backend transaction. */
   write<T>(work: (txn: WriteTxn) => T): T {

@@ -27,7 +27,8 @@ export function monitoringObjects(
   operatorNamespace: string,
 ): readonly MonitoringObject[] {
   const { namespace, name } = cluster.metadata;
-  // Grafana's sidecar writes the keys of all namespaces' ConfigMaps into one folder.
+  // The file name includes the namespace, because Grafana's sidecar writes the dashboards of all
+  // namespaces into one folder.
   const file = `etcd_${namespace}_${name}.json`;
   const spec = cluster.spec.monitoring?.enabled === true ? cluster.spec.monitoring : undefined;
   const members = spec && { spec: membersMonitor(cluster, spec) };
@@ -96,7 +97,10 @@ function membersMonitor(cluster: EtcdCluster, { interval }: MonitoringSpec) {
   };
 }
 
-/** Asks the operator about this cluster alone, so that no chart value has to be set. */
+/**
+ * Scrapes the operator for its metrics about this cluster alone. Each cluster has such a
+ * PodMonitor, so monitoring needs no setting in the operator's Helm chart.
+ */
 function operatorMonitor(
   cluster: EtcdCluster,
   { interval }: MonitoringSpec,

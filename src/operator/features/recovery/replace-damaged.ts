@@ -39,15 +39,16 @@ const KEPT_VOLUMES_MAX = 3;
 const LASTED_MS_MIN = 3_600_000;
 
 /**
- * Replaces one member at a time. A learner goes first, because etcd allows only one learner, so no
- * replacement could join.
+ * Replaces one member at a time. A damaged learner goes first: etcd allows only one learner, so no
+ * other member's replacement could join while it is there.
  */
 export const replaceDamaged = requester({ order: 'Data', needs: ['quorum'] }, (input) => {
   const { cluster, state } = input;
   const damaged = ownMembers(state).filter(
     (one) => one.damage && !isLost(one) && !cluster.status?.fencedMembers?.includes(one.name),
   );
-  // A voter with a second problem goes before other voters, because they wait for its health.
+  // A damaged voter that also has another problem goes before the other voters, because their
+  // replacements would wait until it is healthy.
   const member = firstBy(damaged, (one) => (one.isLearner ? 2 : Number(!isOnlyDamaged(one))));
   if (member === undefined) return [];
   const lastCopy = lastCopyAdvice(input);
@@ -71,7 +72,8 @@ function replaceVoter(input: PlanInput, member: MemberState, why: string): Opera
   // voter is down.
   if (member.verdict.state === 'Down' && isDown(input, member))
     return rebuildMember(input, member, cause, why);
-  // A takeover adds the members itself, and only once a member is missing.
+  // During a takeover, the damaged member is only removed. The takeover then finds that a member is
+  // missing, and adds the replacement itself.
   if (isMoving(state.takeover)) {
     const isShort = voters(state).length < cluster.spec.size;
     const wait = blockedBy(
@@ -135,8 +137,8 @@ export function heldForRepeats(
 }
 
 /**
- * Builds a request that only reports. A failure ranks above the waits that follow from it, and
- * requests that can act go before both.
+ * Builds a request that only reports. A failure gets a more urgent rank than a wait, so that the
+ * status shows the failure and not a wait that it causes. Requests that can act go before both.
  */
 function waiting(member: MemberState, outcome: StepOutcome): OperationRequest {
   return {

@@ -46,13 +46,13 @@ export const openPeerPort: Reporter = (input, outcome, { update }) => {
 };
 
 /**
- * Whether the peer port accepts `plain` connections, `tls`, or `both` under the default. The
- * members themselves record the decision, so it outlives the status: a cluster that has peer TLS
- * keeps it.
+ * Returns what the peer port should accept under the default: `plain` connections, `tls`, or
+ * `both`. The stage is read from the members' workloads and pods, so a cluster that has peer TLS
+ * keeps it even if its status is lost.
  *
- * The ports begin to accept TLS with the restarts of an update, and stop again if that update is
- * rolled back or reverted. The later restarts, which close the ports to plain text, wait for a
- * maintenance window again.
+ * A plain cluster changes in two rounds of restarts. The first is part of an update and makes the
+ * ports accept TLS too. It is undone if that update is rolled back or reverted. The second closes
+ * the ports to plain text, and waits for a maintenance window.
  */
 function defaultStage(input: StepInput): TlsStage {
   const { cluster, observed } = input;
@@ -150,8 +150,9 @@ export function openPortWarning(input: PlanInput): Omit<Warning, 'reason'> | und
 }
 
 /**
- * Claims outlive the EtcdCluster, so they tell a later cluster whether to start with peer TLS. New
- * claims are created with the mark.
+ * Records in an annotation on each PersistentVolumeClaim whether its member has peer TLS. Claims
+ * outlive the EtcdCluster, so they tell a later cluster whether to start with peer TLS. New claims
+ * get the annotation when they are created.
  */
 export const markVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { observed, state } = input;

@@ -9,9 +9,9 @@ export type PasswordText =
 const bytesMax = 72;
 
 /**
- * Decodes the password in a Secret from base64. Any text is valid, including spaces and non-ASCII
- * characters. A line ending is refused rather than trimmed, because other programs that read the
- * Secret would send it and fail to log in.
+ * Decodes the password in a Secret from base64. It must be 1 to 72 bytes of UTF-8 without control
+ * characters; spaces and non-ASCII characters are allowed. A line ending is refused rather than
+ * trimmed, because other programs that read the Secret would send it and fail to log in.
  */
 export function passwordText(
   { name, key }: SecretSource,

@@ -1,6 +1,7 @@
 /**
  * Reads and writes the Deployment of the follower, the process that replays a source cluster's
- * changes on a replica cluster. The operator has no permission to watch Deployments.
+ * changes on a replica cluster. The operator has no permission to watch Deployments, so it asks the
+ * API server each time.
  */
 import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
 import { httpGet } from '../../../../base/net/http-get.ts';
@@ -17,8 +18,8 @@ import { followerDeployment, followerLabel, followerName } from '../follower-dep
 import type { FollowerAction, ObservedFollower } from '../observed.ts';
 
 /**
- * A reconcile pass waits for the report, so a pod on a dead node must not hold a promotion up for
- * long.
+ * A reconcile pass waits for the follower's report. The timeout is short, so that a pod on a dead
+ * node does not delay the replica's promotion for long.
  */
 const TIMEOUT_MS = 1_000;
 const REPORT_BYTES_MAX = 16 * 1024;
