@@ -46,6 +46,12 @@ export class Tally {
   #stored: Sums | undefined = decodeSums(undefined);
   /** The tables whose sums cannot be right, because of damage that is already known. */
   readonly #spoiled = new Set<Bucket>();
+  /**
+   * A damaged record of the index must not hide a lost write elsewhere in it. Either the record's
+   * checksum is still right, and then so is the sum. Or only that checksum is damaged, and the sum
+   * is right with this correction. If neither holds, no part of the index can be trusted.
+   */
+  #indexCorrection = 0;
 
   /** Returns false if the record does not match the checksum that it holds. */
   add(
@@ -66,7 +72,11 @@ export class Tally {
     }
     (this.#sums[number] as number) += termOf(bucket, keyCrc, value, end);
     if (isIntact(bucket, keyCrc, value, start, end)) return true;
-    if (!isKeyIntact(bucket, keyCrc, value, start, end)) this.spoil(bucket);
+    if (bucket === 'index' && end - start > checksumBytes) {
+      const computed = crcOf(value, start, end - checksumBytes, keyCrc);
+      this.#indexCorrection =
+        (this.#indexCorrection + computed - termOf(bucket, 0, value, end)) | 0;
+    } else if (!isKeyIntact(bucket, keyCrc, value, start, end)) this.spoil(bucket);
     return false;
   }
 
@@ -85,6 +95,8 @@ export class Tally {
     return among.filter((bucket) => {
       if (this.#spoiled.has(bucket)) return false;
       const sum = this.#sums[bucketNumber(bucket)];
+      const isCorrected = (((sum as number) + this.#indexCorrection) | 0) === this.#stored?.index;
+      if (bucket === 'index' && isCorrected) return false;
       if (isInline(bucket)) return this.#stored !== undefined && sum !== this.#stored[bucket];
       return sum !== 0 || (bucket === 'checksums' && strays);
     });
