@@ -27,7 +27,7 @@ import {
   type InternalRaftRequestInit,
 } from '../../proto/generated/etcdserverpb.ts';
 import { runDb } from '../db/db.ts';
-import { isLeaf } from '../storage/backend/lmdb/lmdb-page.ts';
+import { headerBytes, isLeaf } from '../storage/backend/lmdb/lmdb-page.ts';
 import { dataName, pageBytes } from '../storage/backend/lmdb/prepare-file.ts';
 import type { LiveState } from './live-state.ts';
 import { systemMachine } from './machine.ts';
@@ -124,11 +124,12 @@ async function overwriteKey(store: StoreOnDisk, key: Uint8Array, end: string): P
 }
 
 const between = Array.from({ length: 60 }, (_, i) => utf8Bytes(`key/${1_040 + (i % 12)}-${i}`));
-for (const [what, end, written] of [
-  ['new keys in a page that is out of order', '9990', between],
-  ['updates in a page that is out of order', '9990', [21, 22, 23, 24].map(keyOf)],
+for (const [what, end, written, closesIndex] of [
+  ['new keys in a page that is out of order', '9990', between, false],
+  // lmdb misses the old records and keeps them. The wrong sum then looks like a lost write.
+  ['updates in a page that is out of order', '9990', [21, 22, 23, 24].map(keyOf), true],
   // The damaged key stays in order. The new key comes between it and the key that it was.
-  ['a new key beside a damaged one', '1041', [utf8Bytes('key/1040-0')]],
+  ['a new key beside a damaged one', '1041', [utf8Bytes('key/1040-0')], false],
 ] as const) {
   test(`a commit of ${what} leads to no wrong answer, also after a restart`, async () => {
     const answers: Map<string, string>[] = [];
@@ -151,8 +152,9 @@ for (const [what, end, written] of [
     for (const damaged of answers.slice(2)) {
       const other = [...damaged].filter(([asked, answer]) => answer !== answers[0]?.get(asked));
       assert.deepEqual(new Set(other.map(([, answer]) => answer)), new Set([refused]));
-      assert.notEqual(damaged.get('get 290'), refused);
     }
+    const isFarKeyRefused = answers.slice(2).map((one) => one.get('get 290') === refused);
+    assert.deepEqual(isFarKeyRefused, [false, closesIndex]);
   });
 }
 
@@ -177,12 +179,85 @@ test('a read of a damaged page fails no other read, although a checkpoint shares
   await state.close();
 });
 
+const leavesOf = ({ pages }: StoreMap, name: string): Buffer[] =>
+  pages.filter(({ table, page }) => table === name && isLeaf(page)).map(({ page }) => page);
+
+/** Gives the first leaf of the index its earlier content, which looks intact. */
+function loseIndexWrite(map: StoreMap): void {
+  leavesOf(earlier, 'index')[0]!.copy(leavesOf(map, 'index')[0]!, 8, 8);
+}
+
+/** Drops the last record of an early leaf of the history, as the leaf was before that append. */
+function loseHistoryWrite(map: StoreMap): void {
+  const leaf = leavesOf(map, 'history')[1]!;
+  const lowerAt = headerBytes - 4;
+  leaf.writeUInt16LE(leaf.readUInt16LE(lowerAt) - 2, lowerAt);
+}
+
+const zeroLateLeaf = (table: string) => (map: StoreMap) =>
+  void leavesOf(map, table).at(-2)!.fill(0);
+const damageSums = (map: StoreMap): void =>
+  flipLast(map.records.findLast(({ table }) => table === 'checksums')!.value);
+const damageLateRevision = ({ records }: StoreMap): void =>
+  flipLast(records.filter(isOfHistory).at(-20)!.key);
+
+/** Opens a copy of the sample after these requests, and with these damages. */
+async function openDamaged(
+  damages: readonly ((map: StoreMap) => void)[],
+  requests: readonly InternalRaftRequestInit[] = [],
+): Promise<LiveState> {
+  const copy = await sample.copyTo(newDir());
+  // A checkpoint follows each request, because the state is closed.
+  for (const request of [...requests, { leaseGrant: { ID: 2n, TTL: 9 } }]) {
+    const state = await copy.open({ walks: false });
+    void apply(state, request);
+    await state.close();
+  }
+  // The file is changed in place, because a copy that lacks pages does not open.
+  const file = await copy.file();
+  const map = mapOf(file);
+  for (const one of damages) one(map);
+  writeFileSync(join(await copy.stateDir(), dataName), file);
+  return await copy.open({ walks: true });
+}
+
+for (const [what, lose, hide] of [
+  ['a zeroed page of the index', loseIndexWrite, zeroLateLeaf('index')],
+  ['a damaged record of the sums', loseIndexWrite, damageSums],
+  ['a zeroed page of the history', loseHistoryWrite, zeroLateLeaf('history')],
+  ['a damaged key of the history', loseHistoryWrite, damageLateRevision],
+] as const) {
+  test(`${what} does not hide a lost write elsewhere`, async () => {
+    const answers: Map<string, string>[] = [];
+    for (const damages of [[], [lose, hide]]) {
+      const state = await openDamaged(damages);
+      answers.push(await answersOf(state));
+      await state.close();
+    }
+    const other = [...answers[1]!].filter(([asked, answer]) => answer !== answers[0]!.get(asked));
+    assert.deepEqual(new Set(other.map(([, answer]) => answer)), new Set([refused]));
+  });
+}
+
+for (const [what, damaged] of [
+  ['a zeroed page of the history', zeroLateLeaf('history')],
+  ['a damaged key of the history', damageLateRevision],
+  ['a damaged checksum of the sums', damageSums],
+] as const) {
+  test(`${what} alone leaves other keys readable and writable`, async () => {
+    const state = await openDamaged([damaged]);
+    assert.notEqual(state.damage.finding, undefined);
+    const put = { key: keyOf(1), value: utf8Bytes('written again') };
+    await check(state, { put });
+    void apply(state, { put });
+    await state.current.backend.drain();
+    assert.match(range(state, { key: keyOf(1), rangeEnd: keyOf(3) }), /written again.*later 2;/s);
+    await state.close();
+  });
+}
+
 test('an event that comes from an outdated index is not served after the walk', async () => {
-  const firstLeaf = ({ pages }: StoreMap) =>
-    pages.find(({ table, page }) => table === 'index' && isLeaf(page))!.page;
-  const copy = await sample.copyTo(newDir(), (map) =>
-    firstLeaf(earlier).copy(firstLeaf(map), 8, 8),
-  );
+  const copy = await sample.copyTo(newDir(), loseIndexWrite);
   const unaware = await copy.open({ walks: false });
   void apply(unaware, { put: { key: keyOf(0) } });
   await unaware.close();
@@ -192,22 +267,11 @@ test('an event that comes from an outdated index is not served after the walk', 
   await state.close();
 });
 
-const lastLeaf = ({ pages }: StoreMap): Buffer =>
-  pages.findLast(({ table, page }) => table === 'history' && isLeaf(page))!.page;
+const lastLeaf = (map: StoreMap): Buffer => leavesOf(map, 'history').at(-1)!;
 
-/** Opens the sample after a deletion at revision 618, and a checkpoint that follows it. */
+/** Opens the sample after a deletion at revision 618. */
 async function openAfterDeletion(damaged: (map: StoreMap) => void): Promise<LiveState> {
-  const copy = await sample.copyTo(newDir());
-  for (const request of [{ deleteRange: { key: keyOf(2) } }, { leaseGrant: { ID: 2n, TTL: 9 } }]) {
-    const state = await copy.open({ walks: false });
-    void apply(state, request);
-    await state.close();
-  }
-  // The file is changed in place, because a copy that lacks pages does not open.
-  const file = await copy.file();
-  damaged(mapOf(file));
-  writeFileSync(join(await copy.stateDir(), dataName), file);
-  const state = await copy.open({ walks: true });
+  const state = await openDamaged([damaged], [{ deleteRange: { key: keyOf(2) } }]);
   assert.match(state.damage.finding ?? '', /history|revision/);
   assert.equal(state.current.store.currentRevision, 618);
   return state;

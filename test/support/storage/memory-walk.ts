@@ -24,7 +24,6 @@ export function findingsIn(tables: Tables, only?: readonly Bucket[]): WalkFindin
     );
     findings.push(...damaged.map(([key]) => ({ finding: mismatchText(bucket, key) })));
     if (isInOrder(table) || (damaged.length > 0 && bucket !== 'index')) continue;
-    tally.spoil(bucket);
     const hole = isInline(bucket) ? { bucket, from: emptyBytes, to: undefined } : undefined;
     findings.push({ finding: `the table ${bucket} is out of order`, hole });
   }

@@ -319,7 +319,7 @@ export class MvccStore {
   checkWrite(request: Request, hasAuth = false, job?: () => Job): Promise<void> | undefined {
     if (this.isLoading) return undefined;
     const isThorough = this.#options.damage?.finding !== undefined;
-    if (isThorough) checkEndOfHistory(this.#backend, this.#currentRevision);
+    if (isThorough) checkEndOfHistory(this.#backend);
     const hasHoleInGraves = isThorough && Boolean(this.#backend.holesOf?.('graves').length);
     const parts = { backend: this.#backend, index: this.#index, bounds: this.#readBounds };
     const depth = { isThorough, hasHoleInGraves, hasAuth };

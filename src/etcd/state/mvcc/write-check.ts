@@ -8,7 +8,7 @@ import {
   type TxnRequest,
 } from '../../../proto/generated/etcdserverpb.ts';
 import type { Backend, ReadTxn } from '../../storage/backend/backend.ts';
-import { keyName } from '../../storage/backend/checksums/damage.ts';
+import { keyName, pastHistory } from '../../storage/backend/checksums/damage.ts';
 import { attachedKeys, isAttached } from '../../storage/backend/lease-keys.ts';
 import { ValueRef } from '../../storage/backend/value-ref.ts';
 import { IndexHead } from './index-record.ts';
@@ -18,7 +18,6 @@ import { shortKeyBytesMax } from './long-keys.ts';
 import { PrefetchKeys, type Request } from './prefetch-keys.ts';
 import type { ReadAhead } from './read-ahead.ts';
 import { keyRange } from './read-point.ts';
-import { historyKey } from './revision.ts';
 import type { ReadBounds } from './sliced-read.ts';
 
 type Keys = { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array };
@@ -99,12 +98,9 @@ export function checkWrite(
  * Every write appends to the history, the table of all versions by revision. Throws DamageError if
  * its last page or key is damaged.
  */
-export function checkEndOfHistory(backend: Backend, currentRevision: number): void {
-  // A history that only lacks records has sound pages, so appending works. The lookup below would
-  // fail anyway, because every lookup of an absent key in such a history fails.
-  if (backend.holesOf?.('history').some((hole) => hole.isOnlyIncomplete)) return;
+export function checkEndOfHistory(backend: Backend): void {
   try {
-    backend.read((txn) => txn.get('history', historyKey(currentRevision + 1, 0)));
+    backend.read((txn) => txn.get('history', pastHistory));
   } catch (error) {
     throw error instanceof DamageError ? error.about('the end of its history') : error;
   }

@@ -236,7 +236,7 @@ export interface Backend {
   /**
    * The key ranges (holes) in which a check or a commit has found the tree of this table damaged.
    */
-  holesOf?(bucket: Bucket): readonly { readonly isOnlyIncomplete?: boolean }[];
+  holesOf?(bucket: Bucket): readonly unknown[];
   /** Must not be used while a `write` callback runs. */
   pin(): PinnedRead;
   /**

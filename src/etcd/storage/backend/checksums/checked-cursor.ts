@@ -113,7 +113,7 @@ export class CheckedCursor implements Cursor {
     const bucket = this.#bucket;
     if (isInline(bucket)) {
       const last = this.#open('checksums', { from: sumsKey });
-      if (decodeSums(last.next() ? valueOf(last) : undefined)?.[bucket] === this.#sum) return false;
+      if (decodeSums(last.next() ? valueOf(last) : undefined)[bucket] === this.#sum) return false;
     } else if (this.#nextSide() === undefined) return false;
     throw new FailedCheck(sumText(bucket));
   }

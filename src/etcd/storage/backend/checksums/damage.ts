@@ -41,6 +41,12 @@ export type Hole = {
 };
 
 /**
+ * A key of the history that lies beyond every revision. An incomplete history cannot have lost it,
+ * so a lookup of this key fails only if the history's last page or key is damaged.
+ */
+export const pastHistory: Uint8Array = Buffer.alloc(12, 0xff);
+
+/**
  * Damage that a walk has found. A single damaged record needs no hole, because every read of it
  * fails its checksum anyway.
  */

@@ -180,8 +180,9 @@ export class FencedTxn implements WriteTxn, PinnedRead {
   }
 
   #checkMiss(bucket: Bucket, key: Uint8Array): undefined {
-    const isIncomplete = this.#fence.holesOf(bucket).some((hole) => hole.isOnlyIncomplete);
-    if (isIncomplete) throw this.#fence.errorAt(bucket, key);
+    for (const hole of this.#fence.holesOf(bucket)) {
+      if (overlaps(hole, key, afterKey(key))) throw this.#fence.errorAt(bucket, key);
+    }
   }
 }
 

@@ -196,12 +196,13 @@ export function encodeSums(sums: Sums, added = noSums()): Buffer {
   return bytes;
 }
 
-/** A store that has never had a key lacks the record. Returns undefined if it is damaged. */
-export function decodeSums(bytes: Uint8Array | undefined): Sums | undefined {
+/**
+ * A store that has never had a key lacks the record. The record's own checksum is not verified,
+ * because a sum that matches its table is right even if another sum is damaged.
+ */
+export function decodeSums(bytes: Uint8Array | undefined): Sums {
   const sums = noSums();
-  if (bytes === undefined) return sums;
-  if (bytes.length !== sumsBytes + checksumBytes) return undefined;
-  if (readChecksum(bytes, sumsBytes) !== crcOf(bytes, 0, sumsBytes, 0)) return undefined;
+  if (bytes?.length !== sumsBytes + checksumBytes) return sums;
   for (const [at, bucket] of summed.entries())
     sums[bucket] = readChecksum(bytes, at * checksumBytes);
   return sums;

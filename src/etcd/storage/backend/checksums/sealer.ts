@@ -66,13 +66,11 @@ class Sealer {
     this.#added[bucket] = sum | 0;
   }
 
-  /**
-   * Updates the tables' sums. Damaged sums are left as they are, so that no write hides the damage.
-   */
+  /** Adds to the tables' sums. A damaged sum stays wrong, so no write hides the damage. */
   end(stored: ReadTxn): void {
     if (Object.values(this.#added).every((sum) => sum === 0)) return;
     const sums = decodeSums(stored.get('checksums', sumsKey));
-    if (sums !== undefined) this.#setSide(sumsKey, encodeSums(sums, this.#added));
+    this.#setSide(sumsKey, encodeSums(sums, this.#added));
   }
 }
 

@@ -1,17 +1,18 @@
+import { emptyBytes } from '../../../../base/bytes.ts';
 import { crcOf } from '../../wal/record-crc.ts';
 import { type Bucket, buckets } from '../backend.ts';
 import { viewOf } from '../value-ref.ts';
 import { bucketNumber } from '../write-behind/pending-writes.ts';
-import type { Hole } from './damage.ts';
+import { type Hole, pastHistory } from './damage.ts';
 import {
   checksumBytes,
   decodeSums,
+  encodeSums,
   isInline,
   isIntact,
-  isKeyIntact,
   keyCrcOf,
+  noSums,
   readChecksum,
-  type Sums,
   sumsKey,
   termOf,
 } from './record-checksum.ts';
@@ -29,13 +30,17 @@ export function sumText(bucket: Bucket): string {
  */
 export function holeOfTable(bucket: Bucket): Hole | undefined {
   if (!isInline(bucket)) return undefined;
-  return { bucket, from: new Uint8Array(0), to: undefined, isOnlyIncomplete: bucket === 'history' };
+  if (bucket !== 'history') return { bucket, from: emptyBytes, to: undefined };
+  return { bucket, from: emptyBytes, to: pastHistory, isOnlyIncomplete: true };
 }
 
 /**
  * Verifies the records of one commit in any order, in constant memory. A member's check of its
  * store, `db check` and the copy of a defragmentation pass it every record, including those of the
  * table `checksums`.
+ *
+ * A sum that cannot be verified counts as wrong, for example if a page of its table is unreadable.
+ * One power cut can both tear a page and lose a write, and only the sum shows the lost write.
  */
 export class Tally {
   /**
@@ -43,15 +48,13 @@ export class Tally {
    * each other, so the sum must end at 0.
    */
   readonly #sums = new Int32Array(256);
-  #stored: Sums | undefined = decodeSums(undefined);
-  /** The tables whose sums cannot be right, because of damage that is already known. */
-  readonly #spoiled = new Set<Bucket>();
+  #stored = noSums();
   /**
-   * A damaged record of the index must not hide a lost write elsewhere in it. Either the record's
-   * checksum is still right, and then so is the sum. Or only that checksum is damaged, and the sum
-   * is right with this correction. If neither holds, no part of the index can be trusted.
+   * These keep one damaged record of the index or of `graves` from closing its whole table. Either
+   * the record's checksum is still right, and then so is the sum. Or only that checksum is damaged,
+   * and the sum is right with the table's correction.
    */
-  #indexCorrection = 0;
+  readonly #corrections = new Int32Array(buckets.length);
 
   /** Returns false if the record does not match the checksum that it holds. */
   add(
@@ -72,17 +75,11 @@ export class Tally {
     }
     (this.#sums[number] as number) += termOf(bucket, keyCrc, value, end);
     if (isIntact(bucket, keyCrc, value, start, end)) return true;
-    if (bucket === 'index' && end - start > checksumBytes) {
+    if (bucket !== 'history' && end - start > checksumBytes) {
       const computed = crcOf(value, start, end - checksumBytes, keyCrc);
-      this.#indexCorrection =
-        (this.#indexCorrection + computed - termOf(bucket, 0, value, end)) | 0;
-    } else if (!isKeyIntact(bucket, keyCrc, value, start, end)) this.spoil(bucket);
+      (this.#corrections[number] as number) += computed - termOf(bucket, keyCrc, value, end);
+    }
     return false;
-  }
-
-  /** Call it if some records of the table cannot be read. */
-  spoil(bucket: Bucket): void {
-    this.#spoiled.add(bucket);
   }
 
   /**
@@ -90,15 +87,14 @@ export class Tally {
    * added.
    */
   mismatches(among: readonly Bucket[] = buckets): Bucket[] {
-    if (this.#spoiled.has('checksums')) return [];
     const strays = this.#sums.subarray(buckets.length).some((sum) => sum !== 0);
     return among.filter((bucket) => {
-      if (this.#spoiled.has(bucket)) return false;
-      const sum = this.#sums[bucketNumber(bucket)];
-      const isCorrected = (((sum as number) + this.#indexCorrection) | 0) === this.#stored?.index;
-      if (bucket === 'index' && isCorrected) return false;
-      if (isInline(bucket)) return this.#stored !== undefined && sum !== this.#stored[bucket];
-      return sum !== 0 || (bucket === 'checksums' && strays);
+      const number = bucketNumber(bucket);
+      const sum = this.#sums[number] as number;
+      if (!isInline(bucket)) return sum !== 0 || (bucket === 'checksums' && strays);
+      const corrected = (sum + (this.#corrections[number] as number)) | 0;
+      const stored = this.#stored[bucket];
+      return sum !== stored && corrected !== stored;
     });
   }
 
@@ -112,8 +108,9 @@ export class Tally {
   ): boolean {
     const number = key[keyStart] as number;
     if (number === sumsKey[0] && keyEnd - keyStart === 1) {
-      this.#stored = decodeSums(viewOf(value, start, end));
-      return this.#stored !== undefined;
+      const record = viewOf(value, start, end);
+      this.#stored = decodeSums(record);
+      return encodeSums(this.#stored).equals(record);
     }
     const keyCrc = keyCrcOf(key, keyStart + 1, keyEnd);
     // A damaged bucket number must not make a table that has a sum look incomplete.

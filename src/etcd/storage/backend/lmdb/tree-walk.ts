@@ -261,7 +261,6 @@ export class TreeWalk {
     if (problems.length === 0) return true;
     this.#confirm(page, leaf.number);
     if (value !== page) this.#confirm(value, overflowAt(page, node).page);
-    if (isTable && bucket !== undefined) this.#tally?.spoil(bucket);
     for (const problem of problems) {
       this.#parts.report({ ...problem, page: problem.page ?? leaf.number, table: name });
     }
@@ -289,7 +288,6 @@ export class TreeWalk {
     const { name: table, bucket } = tree;
     if (read !== undefined) this.#confirm(read, child.number);
     tree.isWhole = false;
-    if (bucket !== undefined) this.#tally?.spoil(bucket);
     const hole = bucket !== undefined && hasHole ? this.#holeAround(child, bucket) : undefined;
     this.#parts.report({ ...problem, table, hole });
   }
