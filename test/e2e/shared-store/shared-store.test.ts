@@ -1,7 +1,8 @@
 /**
- * examples/tenants.yaml with smaller sizes, and the commands of docs/guides/tenants.md. Blue runs
- * wild, is rewound and moves away. Red writes all the time, and must not notice. Their API servers
- * and controller managers are processes on this machine.
+ * examples/tenants.yaml with smaller sizes, and the commands of docs/guides/tenants.md,
+ * rewinding-a-tenant.md and moving-a-tenant.md. Blue runs wild, is rewound and moves away. Red
+ * writes all the time, and must not notice. Their API servers and controller managers are
+ * processes on this machine.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -41,7 +42,9 @@ const namespace = 'e2e-shared-store';
 const shared = new TestedCluster(namespace, 'shared');
 const own = new TestedCluster(namespace, 'blue');
 const example = readFileSync(join(repositoryRoot, 'examples/tenants.yaml'), 'utf8');
-const guide = readFileSync(join(repositoryRoot, 'docs/guides/tenants.md'), 'utf8');
+const guides = ['tenants.md', 'rewinding-a-tenant.md', 'moving-a-tenant.md']
+  .map((name) => readFileSync(join(repositoryRoot, 'docs/guides', name), 'utf8'))
+  .join('\n');
 /** Two operators request 200m each, three members 250m, and the moved three 50m. */
 const skip = missingS3Program || missingKubeApiserver() || (await missingCpu(1.3));
 const folder = mkdtempSync(join(tmpdir(), 'shared-store-'));
@@ -206,7 +209,7 @@ step(
     const saved = ['--prefix=/blue/', '--backup=blue-move', '--identity-secret=backup-keys'];
     const changes = await kubectlEtcd(shared, 'rewind', shared.name, ...saved, '--dry-run');
     assert.match(changes, /nothing to change/);
-    await apply(shownManifests(guide).find((one) => one.includes('bootstrap:')) ?? assert.fail());
+    await apply(shownManifests(guides).find((one) => one.includes('bootstrap:')) ?? assert.fail());
     await own.settled(3);
 
     const moved = await keysOf(own, '');
@@ -250,10 +253,10 @@ async function apply(yaml: string): Promise<void> {
   }
 }
 
-/** Runs the guide's first command of the plugin with these words. A later flag overrides its own. */
+/** Runs the guides' first command of the plugin with these words. A later flag overrides its own. */
 function type(words: string, ...more: readonly string[]): Promise<string> {
-  const line = shownCommands(guide).find((one) => one.startsWith(`kubectl etcd ${words} `));
-  const args = line?.split(/ +/).slice(2) ?? assert.fail(`the guide has no ${words}`);
+  const line = shownCommands(guides).find((one) => one.startsWith(`kubectl etcd ${words} `));
+  const args = line?.split(/ +/).slice(2) ?? assert.fail(`the guides have no ${words}`);
   return kubectlEtcd(shared, ...args, ...more);
 }
 
