@@ -23,7 +23,7 @@ const summary = {
       'Raise the limit or the volume size, or correct the image.',
     ],
     StoreDamaged: [
-      'Every voter has [found damage](../guides/failures.md#a-members-disk-is-damaged) in its store. They go on serving the other records.',
+      'Every voter has [found damage](../guides/damaged-disk.md) in its store. They go on serving the other records.',
       'Restore a backup, or salvage the rest with the steps in `status.remedies`.',
     ],
     DamageRepeats: [
@@ -379,7 +379,7 @@ const storageHealthy = {
     ],
     GrowthLimitReached: ['The data needs more than `storageSpec.autoGrow.max`.', 'Raise it.'],
     StoreDamaged: [
-      'A member has [found damage](../guides/failures.md#a-members-disk-is-damaged) in its store.',
+      'A member has [found damage](../guides/damaged-disk.md) in its store.',
       "Check its node's disk. The operator replaces the member, unless the cluster is `Stalled`.",
     ],
     VolumeNearlyFull: ['A member refuses writes, or will soon.', 'Expand the volumes.'],

@@ -1,5 +1,5 @@
 /**
- * Members that find damage in their stores, and the promises about them (docs/guides/failures.md).
+ * Members that find damage in their stores, and the promises of docs/guides/damaged-disk.md.
  * The judges count a finding only once a stream has told the operator of it.
  */
 import type { Random } from '../../../src/base/random.ts';

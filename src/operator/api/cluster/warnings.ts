@@ -31,8 +31,7 @@ export const warningSections = {
     AlarmNoSpace: 'A member has raised the alarm NOSPACE, so writes are refused.',
     AlarmCorrupt: 'A member has raised the alarm CORRUPT, so only reads are served.',
     Alarm: 'A member has raised an alarm that this operator does not know.',
-    StoreDamaged:
-      'A member has [found damage](../guides/failures.md#a-members-disk-is-damaged) in its store.',
+    StoreDamaged: 'A member has [found damage](../guides/damaged-disk.md) in its store.',
     DamagedVolumeKept:
       'The volume of a member that was replaced for damage stays until you delete it.',
     NotCompacted: 'Nothing compacts the history, and the store has used a quarter of its quota.',
