@@ -298,7 +298,7 @@ const following = {
       'Correct the endpoints, or [seed it again](../guides/standby.md#seeding-again) with the command in the message.',
     ],
     ReplicaStopped: [
-      'It [can no longer become equal](../guides/replica.md#verification), and keeps its data.',
+      'It [can no longer become equal](replicas.md#when-a-replica-stops), and keeps its data.',
       'Seed it again with the command in the message. If the source is lost, promote it by force.',
     ],
     SourceRemoved: [
@@ -315,7 +315,7 @@ const following = {
 
 const verified = {
   True: {
-    HashesEqual: 'The last [comparison](../guides/replica.md#verification) found both sides equal.',
+    HashesEqual: 'The last [comparison](replicas.md#verification) found both sides equal.',
   },
   False: { HashesDiffer: ['The keys differ, so the replica has stopped.', 'See `Following`.'] },
   Unknown: { NotCompared: 'The last comparison was not possible. The message says why.' },

@@ -1,4 +1,4 @@
-/** The commands of docs/guides/replica.md, as they stand there, with free ports. */
+/** The commands of the guides for replicas, as they stand there, with free ports. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,8 +12,10 @@ import { until } from '../../support/until.ts';
 import { type Site, startSource } from './sites.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
-const page = readFileSync(join(repositoryRoot, 'docs/guides/replica.md'), 'utf8');
-const shown = Array.from(page.matchAll(/```sh\n([\s\S]*?)```/g)).flatMap(([, block = '']) =>
+const pages = ['replica.md', 'running-a-replica.md', 'switching-to-a-replica.md', 'lost-source.md']
+  .map((name) => readFileSync(join(repositoryRoot, 'docs/guides', name), 'utf8'))
+  .join('\n');
+const shown = Array.from(pages.matchAll(/```sh\n([\s\S]*?)```/g)).flatMap(([, block = '']) =>
   block
     .replace(/\\\n */g, '')
     .trim()
