@@ -176,11 +176,11 @@ const blocked = {
     ],
     BackupsFound: [
       'The cluster would begin empty, and its namespace has a completed EtcdBackup of an earlier cluster of this name.',
-      '[Restore that backup, or start empty](../guides/restore.md#backups-of-an-earlier-cluster).',
+      '[Restore that backup, or start empty](restore.md#backups-of-an-earlier-cluster).',
     ],
     VolumesOutdated: [
       'An earlier cluster of this name left volumes, and the destination of `spec.bootstrap.restore` has a later history that continued their data.',
-      '[Restore that history, or start on the volumes](../guides/restore.md#volumes-of-an-earlier-cluster).',
+      '[Restore that history, or start on the volumes](restore.md#volumes-of-an-earlier-cluster).',
     ],
     AdoptingVolumes: [
       'Several earlier clusters of this name left volumes.',
@@ -502,7 +502,7 @@ const authReady = {
     NotPermitted: ["The operator's role lacks `get` on Secrets.", 'Upgrade the chart.'],
     OperatorRefused: [
       'etcd rejects every password that the operator has, so the cluster is `Degraded` and `Stalled`.',
-      'See [lost passwords](../guides/recovery.md#lost-passwords), authentication that was [enabled manually](../guides/users.md#enabling-and-disabling-authentication), or [users in a restored backup](../guides/restore.md#users-after-a-restore) without `spec.auth`.',
+      'See [lost passwords](../guides/recovery.md#lost-passwords), authentication that was [enabled manually](../guides/users.md#enabling-and-disabling-authentication), or [users in a restored backup](restore.md#users-after-a-restore) without `spec.auth`.',
     ],
     NoCredentials: [
       'The user has no password and no usable certificate: the members ask for none, its name has more than 64 characters, or 64 other users have one.',

@@ -78,15 +78,15 @@ export const warningSections = {
     SharedDestination:
       'Another running cluster backs up to the same destination, such as [a lost site that has returned](../guides/lost-site.md#when-the-old-site-returns).',
     HistoryFork:
-      'A rebuild from the manifest would wait, because the destination has [several current histories](../guides/restore.md#forks).',
+      'A rebuild from the manifest would wait, because the destination has [several current histories](histories.md#forks).',
     HistoryGivenUp: "This cluster's history was given up, so a rebuild would not restore its data.",
     RebuildFromSource:
-      "The cluster [began with one prefix](../guides/restore.md#one-tenant-in-a-cluster-of-its-own), and a rebuild from its manifest would restore its source's backups instead of its own.",
+      "The cluster [began with one prefix](../guides/restore-one-prefix.md#4-cut-the-ties-to-the-shared-backups), and a rebuild from its manifest would restore its source's backups instead of its own.",
     RestoreSkipped: '`spec.bootstrap.restore` was skipped, because earlier volumes were adopted.',
     RestoreNotStarted: '`spec.restore` has stopped no member, because its trial has not passed.',
     RestoreForOtherCluster: '`spec.restore.replaces` names another cluster, so nothing happens.',
     RevisionWentBack:
-      'The revision [went back](../guides/restore.md#a-revision-that-went-back), so writes are lost. The warning stays until you acknowledge it.',
+      'The revision [went back](../guides/revision-went-back.md), so writes are lost. The warning stays until you acknowledge it.',
   },
   Replicas: {
     FlagsUnlikeSource:

@@ -146,7 +146,7 @@ function warningOf(input: PlanInput, from: number) {
     : 'Clients may keep stale caches until the operator has raised it, which needs members of 0.10';
   const message =
     `the revision went back from ${from}, so writes are lost. ${clients}. ` +
-    'To get the writes back, see docs/guides/restore.md#a-revision-that-went-back';
+    'To get the writes back, see docs/guides/revision-went-back.md';
   const command = settings.advice.annotate(cluster, acceptRevisionDropAnnotation, `${from}`);
   return { message, remedies: [{ action: 'To acknowledge this', command }] };
 }
