@@ -172,7 +172,7 @@ const blocked = {
     ],
     VolumesFound: [
       "The cluster has no volume yet. Claims or retained PersistentVolumes have its members' names, or hold several histories.",
-      '[Adopt, choose or ignore them](../guides/recovery.md#a-deleted-namespace).',
+      '[Adopt, choose or ignore them](../guides/deleted-namespace.md).',
     ],
     BackupsFound: [
       'The cluster would begin empty, and its namespace has a completed EtcdBackup of an earlier cluster of this name.',
@@ -502,7 +502,7 @@ const authReady = {
     NotPermitted: ["The operator's role lacks `get` on Secrets.", 'Upgrade the chart.'],
     OperatorRefused: [
       'etcd rejects every password that the operator has, so the cluster is `Degraded` and `Stalled`.',
-      'See [lost passwords](../guides/recovery.md#lost-passwords), authentication that was [enabled manually](../guides/users.md#enabling-and-disabling-authentication), or [users in a restored backup](restore.md#users-after-a-restore) without `spec.auth`.',
+      'See [lost passwords](../guides/lost-passwords.md), authentication that was [enabled manually](../guides/users.md#enabling-and-disabling-authentication), or [users in a restored backup](restore.md#users-after-a-restore) without `spec.auth`.',
     ],
     NoCredentials: [
       'The user has no password and no usable certificate: the members ask for none, its name has more than 64 characters, or 64 other users have one.',

@@ -81,7 +81,7 @@ function restoreWarnings({ cluster, observed }: PlanInput): readonly Warning[] {
   const kept = [...removals].map(([removal, volumes]): Warning => {
     const names = volumes.map(({ name }) => name).sort();
     const what = volumes.some(({ clusterId }) => clusterId.endsWith('-unused'))
-      ? 'unused data (to start on it instead, see docs/guides/recovery.md#a-deleted-namespace)'
+      ? 'unused data (to start on it instead, see docs/guides/deleted-namespace.md)'
       : 'data from before a restore';
     const message = `${names.join(', ')}: ${what}, kept until you remove it`;
     const remedies = [{ action: 'To delete these volumes', command: removal }];
