@@ -423,12 +423,12 @@ const tlsReady = {
   True: {
     Secured: 'The certificates are issued, and no change is under way.',
     PeerPortOpen: [
-      'The certificates are issued, but the peer port [has yet to get TLS](../guides/tls.md#peer-tls-by-default).',
+      'The certificates are issued, but the peer port [has yet to get TLS](tls.md#peer-tls-by-default).',
       'Wait for the next update or window, or set `tls.peer.enabled`.',
     ],
     AuthorityChanging: 'A CA is being rotated.',
     RestartClients: [
-      'The Secrets have [the new CA and certificates](../guides/tls.md#rotating-a-ca).',
+      'The Secrets have [the new CA and certificates](../guides/rotating-a-ca.md).',
       'Restart the applications now.',
     ],
     PlaintextAllowed: [
@@ -440,7 +440,7 @@ const tlsReady = {
     Changing: 'TLS or `clientCertAuth` is being enabled or disabled.',
     Issuing: 'The operator has yet to write certificates, as in a new or paused cluster.',
     ReplacingAuthority:
-      'A CA is [replaced at once](../guides/tls.md#replacing-a-ca-at-once), on request or because Secrets were lost or put back.',
+      'A CA is [replaced at once](../guides/replacing-a-ca.md), on request or because Secrets were lost or put back.',
     AuthorityWithdrawn: ['Your Secret or issuer uses a CA that was withdrawn.', 'Supply another.'],
     SecretMissing: [
       'A Secret does not exist.',

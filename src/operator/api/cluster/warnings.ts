@@ -61,10 +61,9 @@ export const warningSections = {
       'A namespace has [a copy of a connection Secret](../guides/other-namespaces.md), but no NetworkPolicy admits its pods.',
     BucketPortBlocked:
       "The default egress rule lacks the port of a schedule's or a restore's bucket.",
-    PeerPortOpen:
-      'The peer port admits anyone, until it [gets TLS](../guides/tls.md#peer-tls-by-default).',
+    PeerPortOpen: 'The peer port admits anyone, until it [gets TLS](tls.md#peer-tls-by-default).',
     PasswordsInPlaintext:
-      'Authentication is on without client TLS, because the cluster did not [begin with it](../guides/tls.md#client-tls-by-default).',
+      'Authentication is on without client TLS, because the cluster did not [begin with it](tls.md#client-tls-by-default).',
     PlaintextAllowed: 'The client port still accepts connections without TLS.',
     UnknownAuthority: 'The annotation that replaces a CA names none that the cluster knows.',
     NoUserCertificate: 'A user gets no client certificate, because of a limit on names or users.',
