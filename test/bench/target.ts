@@ -1,5 +1,4 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -8,6 +7,7 @@ import { utf8Bytes } from '../../src/base/bytes.ts';
 import { encodeRangeRequest, type StatusResponse } from '../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { CertificateAuthority, type CertificateFiles } from '../support/network/certificates.ts';
+import { freePort } from '../support/network/ports.ts';
 import { MemberProcess } from '../support/processes/member-process.ts';
 import { MemoryGroup } from '../support/processes/memory-group.ts';
 import { SmallVolume } from '../support/storage/small-volume.ts';
@@ -329,24 +329,6 @@ async function firstAnswer(endpoint: string): Promise<boolean> {
   } finally {
     connection.close();
   }
-}
-
-const portFirst = 30_000;
-const portCount = 1_000;
-let portNext = Math.floor(Math.random() * portCount);
-
-export async function freePort(): Promise<number> {
-  for (let tries = 0; tries < portCount; tries += 1) {
-    const port = portFirst + portNext;
-    portNext = (portNext + 1) % portCount;
-    const isFree = await new Promise<boolean>((resolve) => {
-      const server = createServer();
-      server.once('error', () => resolve(false));
-      server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
-    });
-    if (isFree) return port;
-  }
-  throw new Error(`no free port from ${portFirst} to ${portFirst + portCount - 1}`);
 }
 
 /** One certificate serves all members, and their client. */

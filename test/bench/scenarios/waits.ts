@@ -11,12 +11,13 @@ import {
   encodeMemberRemoveRequest,
 } from '../../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
+import { freePort } from '../../support/network/ports.ts';
 import { MemberProcess } from '../../support/processes/member-process.ts';
 import { peerProgram } from '../../support/processes/peers.ts';
 import { SmallVolume, type VolumeSpeed } from '../../support/storage/small-volume.ts';
 import { keyAt } from '../keyspace.ts';
 import { type Figures, keysAt, type Scenario, withKeys } from '../scenario.ts';
-import { freePort, type Target } from '../target.ts';
+import type { Target } from '../target.ts';
 
 const run = (...[program, ...words]: readonly [string, ...string[]]) =>
   promisify(execFile)(program, words, { maxBuffer: 2 ** 30, encoding: 'buffer' });
