@@ -6,12 +6,14 @@ import type { Clock } from '../../../base/clock.ts';
  * nothing on such a disk, and would cost a tenth of the throughput.
  */
 const slow = { writes: 3, waitMs: 50, withinMs: 10 * 60_000 };
+/** A disk also counts as slow if a probe has waited this long for it. */
+const probeMsMax = 125;
 /**
  * How long `hurry` lasts. While space is short, volume-guard.ts causes a call at least once a
  * second.
  */
 const hurryMs = 2_000;
-/** When the WAL has written nothing for this long, other work may use the whole disk. */
+/** When the WAL has written nothing for this long, other work no longer waits for turns. */
 const quietMs = 500;
 /** Other work gets a turn at least this often, whatever the log does. */
 const turnMsMax = 250;
@@ -25,7 +27,7 @@ const turnMsMax = 250;
  *   log     ██    ██    ██    ██
  *   other     ▒▒    ▒▒    ▒▒    ▒▒
  *
- * The disk's speed needs no setting: the times of the log's own writes show it.
+ * The disk's speed needs no setting. The times of the log's own writes show it, and so does `probe`.
  */
 export class DiskShare {
   readonly clock: Clock;
@@ -38,6 +40,7 @@ export class DiskShare {
   /** When the last slow writes ended, the oldest first. */
   readonly #slowAtMs: number[] = Array(slow.writes).fill(Number.NEGATIVE_INFINITY);
   #hurriedAtMs = Number.NEGATIVE_INFINITY;
+  #probedAtMs = Number.NEGATIVE_INFINITY;
   #turn: PromiseWithResolvers<void> | undefined;
   #hasTimer = false;
 
@@ -50,12 +53,35 @@ export class DiskShare {
     this.#idleMs = idleMs;
   }
 
-  /** True while a large write would hold up clients. */
-  get isContended(): boolean {
+  /** True while a large write would hold up the log's next write. */
+  get isSlow(): boolean {
     const nowMs = this.clock.monotonicMs();
-    const isLogBusy = this.#isLogWriting || nowMs - this.#loggedAtMs < quietMs;
-    const isSlow = nowMs - (this.#slowAtMs[0] as number) < slow.withinMs;
-    return isLogBusy && isSlow && nowMs - this.#hurriedAtMs >= hurryMs;
+    const wasSlow = nowMs - (this.#slowAtMs[0] as number) < slow.withinMs;
+    return wasSlow && nowMs - this.#hurriedAtMs >= hurryMs;
+  }
+
+  /** True while the disk is slow and the log is using it. */
+  get isContended(): boolean {
+    const isLogBusy = this.#isLogWriting || this.clock.monotonicMs() - this.#loggedAtMs < quietMs;
+    return isLogBusy && this.isSlow;
+  }
+
+  /** True if the disk's speed is unknown. A light log never waits, even on a slow disk. */
+  get needsProbe(): boolean {
+    const knownAtMs = Math.max(this.#probedAtMs, this.#slowAtMs[0] as number);
+    return this.clock.monotonicMs() - knownAtMs >= slow.withinMs;
+  }
+
+  /** Writes these portions in turn, and stops as soon as they show that the disk is slow. */
+  async probe(portions: readonly (() => Promise<void>)[]): Promise<void> {
+    const idleAtBeginMs = this.#idleMs();
+    for (const write of portions) {
+      await write();
+      if (this.#idleMs() - idleAtBeginMs < probeMsMax) continue;
+      this.#slowAtMs.fill(this.clock.monotonicMs());
+      return;
+    }
+    this.#probedAtMs = this.clock.monotonicMs();
   }
 
   /**

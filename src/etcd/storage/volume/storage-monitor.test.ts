@@ -99,6 +99,12 @@ test('where only root could see fast_commit the log says so', async () => {
   assert.equal(repaired.watch.mayLoseFileSize, false);
 });
 
+test('one sync of more than a second is logged as etcd logs it, and raises no warning', async () => {
+  const { watch, lines, shown } = await watchOf({ '/data': {} });
+  for (const seconds of [1, 1.5]) watch.noteSync(seconds);
+  assert.deepEqual([lines, shown()], [['slow fdatasync'], []]);
+});
+
 test('a slow disk is reported once, and so is its recovery', async () => {
   const { watch, lines, shown } = await watchOf({ '/data': {} });
   const syncs = (count: number, ms: number): void => {

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
+import { formatGoDuration } from '../../../base/text/go-values.ts';
 import { limits } from '../../config/limits.ts';
 import type { Gauge } from '../../telemetry/metrics/instruments.ts';
 import type { Disk } from '../file-system/disk.ts';
@@ -81,6 +82,11 @@ export class StorageMonitor {
 
   /** Called for every WAL sync. */
   noteSync(seconds: number): void {
+    // This is etcd's message, which people search their logs for.
+    if (seconds > 1) {
+      const took = formatGoDuration(seconds * 1_000);
+      this.#options.log.warn('slow fdatasync', { took, 'expected-duration': '1s' });
+    }
     this.#syncs.note(seconds * 1_000);
     this.#notedSinceLook += 1;
     if (this.#notedSinceLook >= limits.slowDisk.syncsMin) this.#look();

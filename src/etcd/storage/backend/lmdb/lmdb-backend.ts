@@ -210,6 +210,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       fd: this.#fd,
       path,
       share: this.#options.disk.share,
+      log: this.#options.log,
       sizeBytes: () => this.sizeBytes(),
       isAwaited: () => this.#isAwaited || this.#next !== undefined || this.#isClosing,
     });

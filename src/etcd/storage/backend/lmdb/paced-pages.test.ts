@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { ManualClock, turns } from '../../../../../test/support/manual-clock.ts';
 import { slowShare } from '../../../../../test/support/storage/slow-share.ts';
+import { DiskShare } from '../../file-system/disk-share.ts';
 import type { FileRange } from '../../file-system/range-writeback.ts';
-import { pacePages } from './paced-pages.ts';
+import { pacePages, probePages } from './paced-pages.ts';
 
 const mib = 1024 * 1024;
 const scattered = (count: number) => Uint8Array.from({ length: 2 * count }, (_, at) => at % 2);
@@ -59,7 +60,35 @@ test('pages that somebody waits for also use the gaps between the writes of the 
   assert.deepEqual([sentBytes, requestsMax, ms], [100 * 4_096, 4, 0]);
 });
 
-test('a log that goes quiet ends the pacing within a second', async () => {
-  const { ms } = await pace(scattered(100), { writesMax: 4 });
+test('once the log is quiet, the rest goes without pauses, but still in small portions', async () => {
+  const { sentBytes, requestsMax, ms } = await pace(scattered(100), { writesMax: 4 });
+  assert.deepEqual([sentBytes, requestsMax], [100 * 4_096, 4]);
   assert.ok(ms <= 100 + 750, `${ms} ms`);
 });
+
+/** Probes a disk that takes this many requests a second. */
+async function probed(pages: number, perSecond: number) {
+  const clock = new ManualClock(0);
+  const share = new DiskShare(clock, () => clock.monotonicMs());
+  let sent = 0;
+  const write = async ({ length }: readonly FileRange[]) => {
+    sent += length;
+    clock.advance((length / perSecond) * 1_000);
+  };
+  await probePages(scattered(pages), { share, write });
+  return { clock, share, result: { sent, isSlow: share.isSlow, needsProbe: share.needsProbe } };
+}
+
+for (const [what, pages, perSecond, expected] of [
+  ['stops early on 120 writes', 1_000, 120, { sent: 16, isSlow: true, needsProbe: false }],
+  ['finds 500 writes slow', 1_000, 500, { sent: 64, isSlow: true, needsProbe: false }],
+  ['finds 3,000 writes fast', 1_000, 3_000, { sent: 128, isSlow: false, needsProbe: false }],
+  ['proves nothing with few pages', 127, 120, { sent: 0, isSlow: false, needsProbe: true }],
+] as const) {
+  test(`a probe ${what}, and is due again after ten minutes`, async () => {
+    const { clock, share, result } = await probed(pages, perSecond);
+    assert.deepEqual(result, expected);
+    clock.advance(600_001);
+    assert.deepEqual([share.isSlow, share.needsProbe], [false, true]);
+  });
+}

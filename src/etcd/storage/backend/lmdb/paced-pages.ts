@@ -10,6 +10,8 @@ const requestPages = (256 * 1024) / pageBytes;
 const portionRequestsMax = 4;
 /** The WAL may grow by this much for each request, so that many puts share a page of the index. */
 const logBytesPerRequest = 128 * 1024;
+/** The number of single pages in a probe, and in each of its portions. */
+export const probe = { pages: 128, portionPages: 16 };
 
 export type Pacing = {
   readonly share: DiskShare;
@@ -22,7 +24,8 @@ export type Pacing = {
 
 /**
  * Sends pages to the disk in small portions between the log's writes. `isWritten` has a 1 for each
- * page to send. If the log goes quiet, this stops early and leaves the rest to the caller's sync.
+ * page to send. While the log is quiet, the portions follow each other without a pause. They stay
+ * small, because the log's next write can come at any moment.
  *
  * Two schedules say how much is due, and the faster one counts:
  *
@@ -41,15 +44,36 @@ export async function pacePages(isWritten: Uint8Array, pacing: Pacing): Promise<
   const allowedBytes = Math.max(totalBytes / 2, scatteredBytes);
   const grownBytes = (): number => share.loggedBytes + fileBytes();
   const [startMs, startBytes] = [share.clock.monotonicMs(), grownBytes()];
-  for (let done = 0; done < requests.length && share.isContended; ) {
-    await (spreadMs() > 0 ? share.nextTurn() : share.gap());
-    const timeShare = spreadMs() > 0 ? (share.clock.monotonicMs() - startMs) / spreadMs() : 1;
+  const isSpread = (): boolean => spreadMs() > 0 && share.isContended;
+  for (let done = 0; done < requests.length && share.isSlow; ) {
+    await (isSpread() ? share.nextTurn() : share.gap());
+    const timeShare = isSpread() ? (share.clock.monotonicMs() - startMs) / spreadMs() : 1;
     const byTime = Math.min(timeShare * requests.length, done + portionRequestsMax);
     const byBytes = ((grownBytes() - startBytes) / allowedBytes) * requests.length;
     const portion = requests.slice(done, Math.ceil(Math.max(byTime, byBytes)));
     if (portion.length > 0) await write(joined(portion));
     done += portion.length;
   }
+}
+
+/**
+ * Times the first of many scattered pages, which tells `share` whether the disk is slow. Fewer
+ * pages need no probe, because even a disk of 120 writes a second takes them within a second.
+ */
+export async function probePages(
+  isWritten: Uint8Array,
+  { share, write }: Pick<Pacing, 'share' | 'write'>,
+): Promise<void> {
+  const pages = requestsFor(isWritten)
+    .slice(0, probe.pages)
+    .map(({ position }) => ({ position, bytes: pageBytes }));
+  if (pages.length < probe.pages) return;
+  // The first call may start a thread, which must not count as the disk's time.
+  await write([]);
+  const portions = Array.from({ length: probe.pages / probe.portionPages }, () =>
+    pages.splice(0, probe.portionPages),
+  );
+  await share.probe(portions.map((portion) => () => write(portion)));
 }
 
 /** Returns the runs of adjacent pages, split into pieces of at most `requestPages`. */

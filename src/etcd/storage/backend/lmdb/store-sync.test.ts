@@ -6,9 +6,11 @@ import { type TestContext, test } from 'node:test';
 import { ManualClock } from '../../../../../test/support/manual-clock.ts';
 import { slowShare } from '../../../../../test/support/storage/slow-share.ts';
 import { emptyBytes, utf8Bytes } from '../../../../base/bytes.ts';
+import type { Clock } from '../../../../base/clock.ts';
 import { yieldToLoop } from '../../../../base/end-of-turn.ts';
 import { silentLog } from '../../../../base/log.ts';
 import { findNativeCalls } from '../../../../base/system/c-library.ts';
+import { DiskShare } from '../../file-system/disk-share.ts';
 import { nodeDisk } from '../../file-system/node-disk.ts';
 import { canWriteBack } from '../../file-system/range-writeback.ts';
 import { ReplaceableBackend } from '../replaceable-backend.ts';
@@ -17,13 +19,13 @@ import { LmdbBackend } from './lmdb-backend.ts';
 
 const skip = process.platform !== 'linux' && 'needs sync_file_range';
 
-async function opened(t: TestContext) {
+async function opened(t: TestContext, shareOn: (clock: Clock) => DiskShare = slowShare) {
   await findNativeCalls();
   assert.ok(canWriteBack());
   const dir = mkdtempSync(`${tmpdir()}/etcdts-store-sync-`);
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const clock = new ManualClock();
-  const share = slowShare(clock);
+  const share = shareOn(clock);
   const file = await LmdbBackend.open({ dir, disk: { ...nodeDisk, share }, log: silentLog });
   const backend = new WriteBehindBackend(file, clock);
   let count = 0;
@@ -40,7 +42,7 @@ async function opened(t: TestContext) {
       await yieldToLoop();
     }
   };
-  return { clock, file, backend, put, beside };
+  return { clock, share, file, backend, put, beside };
 }
 
 test('a routine checkpoint ends although readers force one commit after another', {
@@ -57,6 +59,26 @@ test('a routine checkpoint ends although readers force one commit after another'
   assert.ok(wasPacing);
   await beside(backend.close(), () => {});
 });
+
+for (const [disk, waitMs] of [
+  ['slow', 200],
+  ['fast', 0],
+] as const) {
+  test(`the first large checkpoint finds a disk ${disk} without a write of the log`, {
+    skip,
+  }, async (t) => {
+    let idleMs = 0;
+    const shareOn = (clock: Clock) => new DiskShare(clock, () => (idleMs += waitMs));
+    const { share, file, backend, put } = await opened(t, shareOn);
+    for (let i = 0; i < 150; i += 1) put(256 * 1024);
+    let [wasPacing, isOver] = [false, false];
+    const checkpoint = backend.checkpoint('routine').finally(() => (isOver = true));
+    for (; !isOver; await yieldToLoop()) wasPacing ||= file.isPacing;
+    await checkpoint;
+    assert.deepEqual([wasPacing, share.needsProbe], [disk === 'slow', false]);
+    await backend.close();
+  });
+}
 
 test('a checkpoint that somebody waits for hurries a routine one', { skip }, async (t) => {
   const { file, backend, beside } = await opened(t);

@@ -1,11 +1,12 @@
 import fs, { closeSync, openSync } from 'node:fs';
 import { promisify } from 'node:util';
+import type { Log } from '../../../../base/log.ts';
 import { limits } from '../../../config/limits.ts';
 import type { DiskShare } from '../../file-system/disk-share.ts';
 import { canWriteBack, writeBack } from '../../file-system/range-writeback.ts';
 import { pagesWrittenBetween } from './free-list.ts';
 import { type Meta, newestMeta } from './lmdb-page.ts';
-import { pacePages } from './paced-pages.ts';
+import { pacePages, probe, probePages } from './paced-pages.ts';
 import { readMetaPages } from './prepare-file.ts';
 
 /**
@@ -22,6 +23,8 @@ const earlyRoundBytes = 2 * 1024 * 1024;
  */
 const rest = { turns: 4, bytesMax: 256 * 1024 };
 
+const pacingText = 'the disk is at its limit, so the store is written in small portions';
+
 const syncFile = (fd: number): Promise<void> => promisify(fs.fdatasync)(fd);
 
 export type SyncedStore = {
@@ -29,6 +32,7 @@ export type SyncedStore = {
   readonly fd: number;
   readonly path: string;
   readonly share: DiskShare | undefined;
+  readonly log: Log;
   readonly sizeBytes: () => number;
   /** True while a caller waits for a checkpoint. */
   readonly isAwaited: () => boolean;
@@ -65,6 +69,7 @@ export class StoreSync {
   #early: Promise<void> | undefined;
   #unsyncedChanges = 0;
   #isPacing = false;
+  #wasSlow = false;
 
   constructor(store: SyncedStore) {
     this.#store = store;
@@ -86,14 +91,12 @@ export class StoreSync {
   committed(changes: number, isInCheckpoint: boolean): void {
     this.#unsyncedChanges += changes;
     const share = this.#slowShare();
-    if (share !== undefined) this.#latest = newestMeta(readMetaPages(this.#store.fd));
-    if (this.#early !== undefined || isInCheckpoint) return;
     const isDue = share
       ? share.loggedBytes - this.#sentAtLogBytes >= earlyRoundBytes
       : this.#unsyncedChanges >= limits.flushedChangesMin;
-    if (!isDue) return;
-    this.#unsyncedChanges = 0;
-    this.#early = (share ? this.#pace(roundsMs.slice(0, 1)) : syncFile(this.#store.fd)).then(() => {
+    if (share !== undefined || isDue) this.#latest = newestMeta(readMetaPages(this.#store.fd));
+    if (!isDue || this.#early !== undefined || isInCheckpoint) return;
+    this.#early = this.#sendEarly().then(() => {
       this.#early = undefined;
     });
     this.#early.catch(() => {});
@@ -103,11 +106,9 @@ export class StoreSync {
   async sync(kept: Meta): Promise<void> {
     if (this.#latest.transaction < kept.transaction) this.#latest = kept;
     if (this.#early !== undefined) await this.#early;
-    const isSlow = this.#slowShare() !== undefined;
+    const isSlow = await this.#isDiskSlow();
     if (isSlow) await this.#pace(roundsMs, () => this.#rest());
-    this.#unsyncedChanges = 0;
-    await syncFile(this.#store.fd);
-    if (this.#sent.transaction < kept.transaction) this.#sent = kept;
+    await this.#syncAll(kept);
     if (isSlow) await this.#rest();
   }
 
@@ -119,7 +120,34 @@ export class StoreSync {
 
   #slowShare(): DiskShare | undefined {
     const { share } = this.#store;
-    return share?.isContended === true && canWriteBack() ? share : undefined;
+    return share?.isSlow === true && canWriteBack() ? share : undefined;
+  }
+
+  /**
+   * Probes the disk first if its speed is unknown. Otherwise the first large sync after a start, or
+   * after a quiet time, could hold up the log until requests time out.
+   */
+  async #isDiskSlow(): Promise<boolean> {
+    const { fd, share, log, path } = this.#store;
+    if (share?.needsProbe === true && this.#unsyncedChanges >= probe.pages && canWriteBack()) {
+      const pages = pagesWrittenBetween(fd, this.#sent, this.#latest);
+      await probePages(pages, { share, write: (ranges) => writeBack(this.#writebackFd, ranges) });
+    }
+    const isSlow = this.#slowShare() !== undefined;
+    if (isSlow && !this.#wasSlow) log.info(pacingText, { path });
+    this.#wasSlow = isSlow;
+    return isSlow;
+  }
+
+  async #sendEarly(): Promise<void> {
+    if (await this.#isDiskSlow()) await this.#pace(roundsMs.slice(0, 1));
+    else await this.#syncAll(this.#latest);
+  }
+
+  async #syncAll(commit: Meta): Promise<void> {
+    this.#unsyncedChanges = 0;
+    await syncFile(this.#store.fd);
+    if (this.#sent.transaction < commit.transaction) this.#sent = commit;
   }
 
   /**
