@@ -27,7 +27,8 @@ const turnMsMax = 250;
  *   log     ██    ██    ██    ██
  *   other     ▒▒    ▒▒    ▒▒    ▒▒
  *
- * The disk's speed needs no setting. The times of the log's own writes show it, and so does `probe`.
+ * The disk's speed needs no setting. The times of the log's own writes show it, and so does
+ * `probe`.
  */
 export class DiskShare {
   readonly clock: Clock;
