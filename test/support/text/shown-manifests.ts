@@ -12,8 +12,11 @@ import { repositoryRoot } from '../processes/peers.ts';
 
 type Shown = Readonly<Record<string, unknown>>;
 
-/** The keys that mark a part of another project's object: a Pod, or Argo CD's settings. */
-const foreignKeys = ['containers', 'resource.customizations'];
+/**
+ * The keys that mark a part of another project's object: a Pod, Argo CD's settings, or the values
+ * of a chart that brings an etcd.
+ */
+const foreignKeys = ['containers', 'resource.customizations', 'etcd'];
 
 const valuesSchema = JSON.parse(
   readFileSync(join(repositoryRoot, 'charts/etcd-operator/values.schema.json'), 'utf8'),
