@@ -31,7 +31,7 @@ export function inheritedPod(search: CredentialSearch, { spec }: V1StatefulSet):
   const { requests } = container.resources ?? {};
   const carried = chosenFields({
     ...copiedSettings('takeover', { ...pod }),
-    resources: requests && { requests },
+    resources: Object.fromEntries(chosenFields({ requests })),
     affinity: affinityOf(cluster, pod.affinity, spec?.replicas),
   });
   const own: Readonly<Record<string, unknown>> = cluster.spec.podTemplate.spec;
@@ -103,7 +103,7 @@ function droppedFromContainer(container: V1Container): readonly string[] {
     .filter((field) => !startFields.includes(field))
     .map((field) => (field === 'envFrom' ? 'envFrom (except ETCD_ variables)' : field));
   return [
-    ...(limits
+    ...(chosenFields({ limits }).length > 0
       ? [`resources.limits ${JSON.stringify(limits)}, which were chosen for another program`]
       : []),
     ...listed('env', variables),

@@ -402,8 +402,20 @@ test('a parent chart gets the old address, after the warning that the way back c
   const source = { ...(surveyOf('preStop').source ?? assert.fail()), release: 'shop' };
   assert.match(
     whatNext(clusterOf({}), 'Held', source).join('\n'),
-    /rollback becomes impossible.*host=\{http:..old.db.svc:2379\}.*existingSecret=main-root.*endpoints=\{old.db.svc:2379\}/s,
+    /rollback becomes impossible.*host=\{http:..old.db.svc:2379\}.*existingSecret=main-root.*endpoints=\{old.db.svc:2379\}.*etcd.externalUrl=old:2379/s,
   );
+});
+
+test('the plan names the class that the members get, and no empty requests or limits', () => {
+  const { carriedOver, dropped } = surveyOf('official', (old, policies, spec) => {
+    Object.assign(old.statefulSet.spec?.volumeClaimTemplates?.[0]?.spec ?? {}, {
+      storageClassName: 'theirs',
+    });
+    old.container.resources = { requests: {}, limits: {} };
+    inSpec({ storageSpec: { storageClassName: 'mine' } })(old, policies, spec);
+  });
+  assert.match(carriedOver.join(), /volumes of class mine /);
+  assert.doesNotMatch([...carriedOver, ...dropped].join(), /resources|theirs/);
 });
 
 test('the name that a backup dials exists, whatever the order in the certificate', () => {

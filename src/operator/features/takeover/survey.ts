@@ -212,13 +212,14 @@ function volumeOf(
   const size = neededBytes > bytesOf(oldSize) ? `${Math.ceil(neededBytes / 2 ** 30)}Gi` : oldSize;
   const why = size === oldSize ? '' : ' (room for twice the quota)';
   const className = claim?.storageClassName;
+  const usedClass = cluster.spec.storageSpec.storageClassName ?? className;
   if (claim === undefined)
     obstacles.push(
       'the data is not on a volumeClaimTemplate, so a rollback would be impossible: restore a backup instead',
     );
   else
     carriedOver.push(
-      `volumes${className ? ` of class ${className}` : ''} with ${size}${why}, ` +
+      `volumes${usedClass ? ` of class ${usedClass}` : ''} with ${size}${why}, ` +
         `or spec.storageSpec.volumeSizeRequest if that is more`,
     );
   return { size, className, quotaBytes, confirmedSize: cluster.spec.storageSpec.volumeSizeRequest };

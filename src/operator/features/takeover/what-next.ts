@@ -113,7 +113,8 @@ function parentUpgrades(
     service?.spec.ports?.find(
       ({ port, targetPort = port }) => targetPort === ports.client || targetPort === 'client',
     ) ?? {};
-  const short = `${service?.name ?? headless}.${namespace}.svc`;
+  const host = service?.name ?? headless;
+  const short = `${host}.${namespace}.svc`;
   const address = `${tls.client?.hosts.find((one) => one.startsWith(short) && isName(one)) ?? short}:${port}`;
   const url = `${tls.client ? 'https' : 'http'}://${address}`;
   const { root } = ownNames(cluster);
@@ -125,12 +126,18 @@ function parentUpgrades(
   const chart = `$(helm get metadata -n ${namespace} ${release} | sed -n '${fields}')`;
   const upgrade = (repository: string, ...values: readonly string[]) =>
     `helm upgrade -n ${namespace} ${release} ${chart} --repo ${repository} --reuse-values --set ` +
-    inShell(['etcd.enabled=false', ...values.map((one) => `externalEtcd.${one}`)].join());
+    inShell(['etcd.enabled=false', ...values].join());
+  const external = (...values: readonly string[]) => values.map((one) => `externalEtcd.${one}`);
   return [
     '# For APISIX:',
-    upgrade('https://apache.github.io/apisix-helm-chart', `host={${url}}`, ...login),
+    upgrade('https://apache.github.io/apisix-helm-chart', ...external(`host={${url}}`, ...login)),
     '# For Milvus:',
-    upgrade('https://zilliztech.github.io/milvus-helm', 'enabled=true', `endpoints={${address}}`),
-    `# For another chart, set etcd.enabled=false and its external etcd to ${inShell(url)} in one upgrade.`,
+    upgrade(
+      'https://zilliztech.github.io/milvus-helm',
+      ...external('enabled=true', `endpoints={${address}}`),
+    ),
+    "# For Mayastor. This deletes its etcd's StorageClass, so spec.storageSpec.storageClassName must name another:",
+    upgrade('https://openebs.github.io/mayastor-extensions', `etcd.externalUrl=${host}:${port}`),
+    `# For another chart, set etcd.enabled=false and its external etcd to ${inShell(url)} in one upgrade. Some charts want no scheme.`,
   ];
 }
