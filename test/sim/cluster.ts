@@ -109,7 +109,7 @@ export class Node {
   downUntilMs = 0;
   /** It has ended with the reason DamagedData. */
   hasExited = false;
-  /** Its store was damaged, and no walk has begun and ended since. */
+  /** Its store was damaged, and the operator has not yet seen the result of a later walk. */
   isUnchecked = false;
   /** Undefined if its store was never damaged. */
   damagedAtMs: number | undefined;
@@ -308,7 +308,8 @@ export class Node {
       }
       const beganMs = world.nowMs - Number(fields?.['took-ms']) - 1;
       if (message === 'checked the store' && beganMs > (this.damagedAtMs ?? 0)) {
-        this.isUnchecked = false;
+        // A member that has not opened its ports cannot show its finding to the operator yet.
+        this.isUnchecked = fields?.['finding'] !== undefined && !this.hasFinding;
         life.awaitsWalk = false;
       }
       if (message === 'applied snapshot') this.snapshotsLoaded += 1;

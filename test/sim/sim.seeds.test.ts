@@ -61,6 +61,12 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
     }
   });
 
+  test('a member that finds damage before it opens its ports is replaced', async () => {
+    const { code, said } = await sim('--from', 7_400_108, '--seeds', 1);
+    assert.equal(code, 0, said);
+    assert.ok(said.includes('\tdamaged member replaced\n'), said);
+  });
+
   test('the simulation finds a lookup that verifies no checksum', async () => {
     const { code, said } = await sim('--damage', '--from', 12, '--without', 'verified-reads');
     assert.equal(code, 1, said);
