@@ -81,12 +81,12 @@ export class FencedTxn implements WriteTxn, PinnedRead {
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     this.#checkKey(bucket, key);
-    return this.#below.get(bucket, key) ?? this.#checkMiss(bucket, key);
+    return this.#below.get(bucket, key) ?? this.#checkKey(bucket, key, true);
   }
 
   find(bucket: Bucket, key: Uint8Array, place: ValueRef): boolean {
     this.#checkKey(bucket, key);
-    return this.#below.find(bucket, key, place) || (this.#checkMiss(bucket, key) ?? false);
+    return this.#below.find(bucket, key, place) || (this.#checkKey(bucket, key, true) ?? false);
   }
 
   /** Yields the entries before the first hole, and throws if the caller wants more. */
@@ -172,16 +172,11 @@ export class FencedTxn implements WriteTxn, PinnedRead {
     this.#below.close?.();
   }
 
-  #checkKey(bucket: Bucket, key: Uint8Array): void {
+  /** A hole that only lacks records fails a key only if the lookup has missed it. */
+  #checkKey(bucket: Bucket, key: Uint8Array, isMiss = false): undefined {
     for (const hole of this.#fence.holesOf(bucket)) {
-      const isInside = hole.isOnlyIncomplete !== true && overlaps(hole, key, afterKey(key));
-      if (isInside) throw this.#fence.errorAt(bucket, key);
-    }
-  }
-
-  #checkMiss(bucket: Bucket, key: Uint8Array): undefined {
-    for (const hole of this.#fence.holesOf(bucket)) {
-      if (overlaps(hole, key, afterKey(key))) throw this.#fence.errorAt(bucket, key);
+      const applies = isMiss || hole.isOnlyIncomplete !== true;
+      if (applies && overlaps(hole, key, afterKey(key))) throw this.#fence.errorAt(bucket, key);
     }
   }
 }
