@@ -13,7 +13,7 @@ const probeMsMax = 125;
  * second.
  */
 const hurryMs = 2_000;
-/** When the WAL has written nothing for this long, other work no longer waits for turns. */
+/** When the WAL has written nothing for this long, other work does not wait for turns. */
 const quietMs = 500;
 /** Other work gets a turn at least this often, whatever the log does. */
 const turnMsMax = 250;
